@@ -118,7 +118,7 @@ DRIVERS: Final = {
         powers_on=False,
         powers_off=True,
         probe_rank=None,
-        secret_keys=(("ca.crt", "tls.crt", "tls.key"),),
+        secret_keys=(("talosconfig",),),
     ),
     "snmp": DriverCapabilities(
         devices=device_identity.snmp,

@@ -357,12 +357,12 @@ class Mqtt(Relay):
 
 
 class Proxmox(HttpDeviceSettings, GracefulShutdownSettings):
-    """Settings for a Proxmox VE virtual machine."""
+    """Settings for a virtual machine or a container on Proxmox VE."""
 
-    node: Annotated[str, Bounds(min_length=1, max_length=253)]
-    """Name of the Proxmox node."""
+    node: Annotated[str | None, Bounds(min_length=1, max_length=253)] = None
+    """Proxmox node to try first. The guest is found on any node of the cluster."""
     vmid: Annotated[int, Bounds(minimum=100, maximum=999999999)]
-    """ID of the virtual machine."""
+    """ID of the virtual machine or container."""
     secret_name: DnsSubdomain
     """Secret with `tokenId` (USER@REALM!NAME) and `token`."""
 
@@ -371,11 +371,11 @@ class Talos(KubeModel):
     """Settings for the Machine API of Talos Linux, which has no SSH."""
 
     endpoints: Annotated[list[Host], ListType("atomic"), Bounds(max_items=8)] = Field(default_factory=list)
-    """Talos endpoints that proxy the call, such as control plane nodes. Defaults to the node itself."""
+    """Control plane nodes that proxy the call. Defaults to the node itself."""
     node: Host
     """Host name or IP address of the machine."""
     secret_name: DnsSubdomain
-    """Secret with `ca.crt`, `tls.crt` and `tls.key` from a `talosconfig` with the `os:operator` role."""
+    """Secret with a `talosconfig`, or with `ca.crt`, `tls.crt` and `tls.key`. It needs the `os:operator` role."""
 
 
 class SnmpProfile(StrEnum):

@@ -215,7 +215,7 @@ class DriverContext:
 
     def optional_secret(self, name: str, key: str) -> str | None:
         """Return the same as `secret`, or None if the key is missing or its value is blank."""
-        return self.secret(name, key) if (self._read_secret(name, key) or b"").strip() else None
+        return self.secret(name, key) if self.has_secret(name, key) else None
 
     def header_secret(self, name: str, key: str) -> str:
         """Return a value of a Secret for an HTTP header, without surrounding spaces."""
@@ -244,10 +244,9 @@ class DriverContext:
                 return parse(text)
         raise SettingError(f'{key} of Secret "{name}" {problem}. Correct the value')
 
-    def secret_file(self, name: str, key: str) -> Path:
-        """Return the path of a Secret value, for libraries that read files. Raises the errors of `parse_secret`."""
-        self.parse_secret(name, key, str, "text")
-        return self._secrets[name] / key
+    def has_secret(self, name: str, key: str) -> bool:
+        """Return whether a Secret has a value for the key that is not blank."""
+        return bool((self._read_secret(name, key) or b"").strip())
 
     def _read_secret(self, name: str, key: str) -> bytes | None:
         if name not in self._secrets or not (self._secrets[name] / key).is_file():

@@ -335,7 +335,8 @@ class DeviceClient:
         request.url = self._address + path
         # If a reused connection turned out to be closed, it would be unknown whether the command arrived.
         self._adapter.reuse_connections = not command
-        self._context.raise_if_stopped()
+        if command or request.method != "DELETE":  # A Job that is terminating may still clean up.
+            self._context.raise_if_stopped()
         # The handlers raise `from None`, because errors from `requests` contain the URL, which may contain a password.
         try:
             response = self._session.send(request.prepare(), timeout=self._context.request_timeout())

@@ -6,6 +6,7 @@ A device can repeat a credential in any encoding, so a message shows a device's 
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import socket
@@ -111,6 +112,14 @@ def explanations(reply: object, depth: int = _MAX_EXPLANATION_DEPTH) -> list[str
         fields["errors"] = [f"{name}: {text}" for name, text in errors.items()]
     texts = [text for value in fields.values() for text in explanations(value, depth - 1)]
     return [text for text in texts if text.rstrip(".") != "None"]  # Redfish's way to give no resolution.
+
+
+def is_no_response(error: OSError) -> bool:
+    """Return whether a connection failed as it does to a machine that is off.
+
+    A refused connection comes from a running kernel. A name that does not resolve shows nothing about the machine.
+    """
+    return isinstance(error, TimeoutError) or error.errno in {errno.EHOSTUNREACH, errno.EHOSTDOWN}
 
 
 def describe_error(error: BaseException) -> str:

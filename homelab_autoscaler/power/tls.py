@@ -34,9 +34,12 @@ def context_for_ca(context: DriverContext, secret_name: str) -> ssl.SSLContext:
     Raises:
         SettingError: The value is missing or is not a PEM certificate.
     """
-    tls = context.parse_secret(
-        secret_name, "ca.crt", lambda pem: ssl.create_default_context(cadata=pem), "a PEM certificate"
-    )
+    return context.parse_secret(secret_name, "ca.crt", context_for_pem, "a PEM certificate")
+
+
+def context_for_pem(ca_pem: str) -> ssl.SSLContext:
+    """Return a TLS context that trusts only the given CA. The text must not be empty, which selects the system CAs."""
+    tls = ssl.create_default_context(cadata=ca_pem)
     # Self-made CAs often lack the extensions that Python 3.13 and later require by default.
     tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return _require_current_tls(tls)

@@ -6,10 +6,11 @@ import tomllib
 
 import pytest
 from devices.amt import Amt
-from devices.http import Proxmox, Redfish, Shelly
+from devices.http import Redfish, Shelly
 from devices.http_apis import EspHomePlug
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
+from devices.proxmox import Proxmox
 from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine

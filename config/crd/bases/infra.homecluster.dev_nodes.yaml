@@ -334,12 +334,12 @@ spec:
                           small keys and unsafe renegotiation.'
                         type: boolean
                       node:
-                        description: Name of the Proxmox node.
+                        description: Proxmox node to try first. The guest is found on any node of the cluster.
                         type: string
                         maxLength: 253
                         minLength: 1
                       vmid:
-                        description: ID of the virtual machine.
+                        description: ID of the virtual machine or container.
                         type: integer
                         format: int64
                         minimum: 100
@@ -357,7 +357,6 @@ spec:
                             dashes and dots, with a letter or digit at each end'''
                     required:
                     - address
-                    - node
                     - vmid
                     - secretName
                     x-kubernetes-validations:
@@ -1070,7 +1069,6 @@ spec:
                                 digits, dashes and dots, with a letter or digit at each end'''
                         required:
                         - address
-                        - node
                         - vmid
                         - secretName
                         x-kubernetes-validations:
@@ -2301,7 +2299,6 @@ spec:
                                 digits, dashes and dots, with a letter or digit at each end'''
                         required:
                         - address
-                        - node
                         - vmid
                         - secretName
                         x-kubernetes-validations:
@@ -2314,8 +2311,7 @@ spec:
                         type: object
                         properties:
                           endpoints:
-                            description: Talos endpoints that proxy the call, such as control plane nodes. Defaults
-                              to the node itself.
+                            description: Control plane nodes that proxy the call. Defaults to the node itself.
                             type: array
                             items:
                               type: string
@@ -2341,8 +2337,8 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
                                 name or an IP address, without scheme, port or user'''
                           secretName:
-                            description: Secret with `ca.crt`, `tls.crt` and `tls.key` from a `talosconfig` with
-                              the `os:operator` role.
+                            description: Secret with a `talosconfig`, or with `ca.crt`, `tls.crt` and `tls.key`.
+                              It needs the `os:operator` role.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -3250,7 +3246,6 @@ spec:
                                       digits, dashes and dots, with a letter or digit at each end'''
                               required:
                               - address
-                              - node
                               - vmid
                               - secretName
                               x-kubernetes-validations:

@@ -7,8 +7,8 @@ section 8 (host key verification) and RFC 4254 section 6.10 (exit status).
 from __future__ import annotations
 
 import asyncio
-import errno
 import os
+import re
 import socket
 from contextlib import suppress
 from functools import partial
@@ -27,7 +27,7 @@ from homelab_autoscaler.power.driver import (
     DriverContext,
     SettingError,
 )
-from homelab_autoscaler.power.replies import describe_error
+from homelab_autoscaler.power.replies import describe_error, is_no_response
 
 _SELECT_POWER_OFF: Final = (
     "if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi"
@@ -35,12 +35,15 @@ _SELECT_POWER_OFF: Final = (
 _POWER_OFF_COMMAND: Final = f"""sh -c '{_SELECT_POWER_OFF}; [ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'"""
 """The default command: `systemctl poweroff`, or `poweroff` without systemd. It uses sudo unless the user is root."""
 _CONNECT_TIMEOUT: Final = 5.0
-_LOGIN_TIMEOUT: Final = 15.0
 _COMMAND_TIMEOUT: Final = 60.0
+"""Seconds to wait for an exit status from the machine itself, which may power off without closing the connection."""
 _HOST_KEY_TIMEOUT: Final = 15.0
 _NOT_RUN_CODES: Final = frozenset({126, 127})
 """Exit codes with which a shell reports that it could not run the command."""
-_NO_RESPONSE_ERRNOS: Final = frozenset({errno.EHOSTUNREACH, errno.ETIMEDOUT, errno.EHOSTDOWN})
+_INTERRUPTED_CODES: Final = frozenset({None, 129, 137, 143, 255})
+"""The ends of a command that its own shutdown can cause: no exit code, SIGHUP, SIGKILL, SIGTERM or a lost session."""
+_INTERRUPTED_TEXT: Final = re.compile("D-Bus connection terminated|Failed to wait for response: Connection reset")
+"""systemctl exits with code 1 if the shutdown stops D-Bus before the reply arrives."""
 _KEPT_STDERR_BYTES: Final = 4096
 _QUOTED_STDERR_LINES: Final = 4
 
@@ -85,10 +88,15 @@ class SshDriver(Driver):
             return DeviceState.NOT_REPORTED
         try:
             if self._command_sent:
-                return self._probe_port()
-            self._log_in()
+                self._probe_port()
+            else:
+                self._log_in()
         except _NoResponseError:
             return DeviceState.NO_RESPONSE
+        except ConnectError as error:
+            if self._command_sent and isinstance(error.__cause__, ConnectionRefusedError):
+                return DeviceState.POWERING_OFF  # The SSH server has stopped, but the kernel still runs.
+            raise
         return DeviceState.ON
 
     def check(self, state: DeviceState) -> str:
@@ -109,11 +117,11 @@ class SshDriver(Driver):
         """Run the command on the other host that controls the machine."""
         if not self._settings.other_host:
             raise SettingError("SSH can power on a machine only through another host. Set host and otherHost: true")
-        self._run(self._settings.command)
+        self._run(self._settings.command, is_shutdown=False)
 
     def power_off(self) -> None:
         """Run the configured command, or `poweroff` by default."""
-        self._run(self._settings.command or _POWER_OFF_COMMAND)
+        self._run(self._settings.command or _POWER_OFF_COMMAND, is_shutdown=True)
 
     def explain_unknown_state(self) -> str:
         """Explain that the command's exit status is the only evidence."""
@@ -143,7 +151,8 @@ class SshDriver(Driver):
                 agent_path=None,
                 compression_algs=None,  # asyncssh would decompress a packet without a size limit.
                 preferred_auth="publickey",
-                connect_timeout=_LOGIN_TIMEOUT,
+                connect_timeout=self.context.request_timeout(),
+                login_timeout=0,
             )
         except asyncssh.KeyExchangeFailed as error:
             raise CredentialsError(
@@ -164,58 +173,71 @@ class SshDriver(Driver):
             detail = describe_error(error)
             raise ConnectError(f"the SSH login to {self._address} failed ({detail}). Check its sshd log") from None
 
-    def _connection_error(self, error: Exception) -> ConnectError:
-        """Classify a failed connection. No response suggests that the machine is off. A refusal shows that it is on."""
-        detail = describe_error(error)
-        no_response = isinstance(error, TimeoutError) or (
-            isinstance(error, OSError) and error.errno in _NO_RESPONSE_ERRNOS
-        )
-        error_class = _NoResponseError if no_response and not self._settings.other_host else ConnectError
-        return error_class(
-            f"cannot connect to {self._address} ({detail}). Check host, port and the Helm value networkPolicy.jobEgress"
-        )
-
-    def _probe_port(self) -> DeviceState:
-        """Return ON if the port accepts a TCP connection. Otherwise raise `ConnectError`."""
+    def _probe_port(self) -> None:
+        """Raise `ConnectError` unless the port accepts a TCP connection."""
         try:
             socket.create_connection((self._settings.host, self._settings.port), _CONNECT_TIMEOUT).close()
         except OSError as error:
-            raise self._connection_error(error) from error
-        return DeviceState.ON
+            error_class = _NoResponseError if is_no_response(error) else ConnectError
+            raise error_class(
+                f"cannot connect to {self._address} ({describe_error(error)}). Check host, port and the Helm value "
+                "networkPolicy.jobEgress"
+            ) from error
 
-    def _run(self, command: str) -> None:
+    def _run(self, command: str, *, is_shutdown: bool) -> None:
+        """Run a command.
+
+        Raises:
+            CommandRejectedError: The command did not run, or a shutdown command reported a failure.
+            CommandFailedError: A command on another host may have had an effect.
+        """
         connection = self._log_in()
+        self.context.raise_if_stopped()
         self._command_sent = True
+        status, stderr = self._loop.run(self._execute(connection, command))
+        is_interrupted = status in _INTERRUPTED_CODES or _INTERRUPTED_TEXT.search(stderr)
+        if status == 0 or (is_interrupted and not self._settings.other_host):
+            return
+        ending = "returned no exit code" if status is None else f"exited with code {status}"
+        output = self.context.quote(*stderr.splitlines()[-_QUOTED_STDERR_LINES:])
+        detail = f"the command on {self._address} {ending}{output}"
+        # A startup command may fail after it has powered the machine on, which then still needs a shutdown.
+        if is_interrupted or not (is_shutdown or status in _NOT_RUN_CODES):
+            raise CommandFailedError(f"{detail}. Run it on that host to see its output")
+        self._command_sent = False
+        raise CommandRejectedError(f"{detail}. Check the command, and the sudo rules of {self._settings.user}")
+
+    async def _execute(self, connection: asyncssh.SSHClientConnection, command: str) -> tuple[int | None, str]:
+        """Return the exit status of a command, or None if it has none, and the end of its stderr."""
         try:
-            # A command on another host may wait for the machine, so only the Job's timeout limits it.
-            max_seconds = None if self._settings.other_host else _COMMAND_TIMEOUT
-            status, stderr = self._loop.run(_execute(connection, command, max_seconds))
-        except asyncssh.ChannelOpenError:
+            async with asyncio.timeout(self.context.request_timeout()):
+                channel, session = await connection.create_session(_Session, command, encoding=None)
+        except TimeoutError as error:
+            raise CommandFailedError(
+                "the login succeeded, but the host did not acknowledge the command. Check the machine"
+            ) from error
+        except asyncssh.ChannelOpenError as error:
+            if error.code == asyncssh.OPEN_REQUEST_SESSION_FAILED and connection.is_closed():
+                return None, ""  # The shutdown closed the connection before the command was acknowledged.
             self._command_sent = False
+            if connection.is_closed():
+                raise ConnectError(f"{self._address} closed the connection. Check its sshd log") from None
             raise CommandRejectedError(
                 f"{self._address} denied a session for {self._settings.user}. Check its sshd log"
             ) from None
-        except (asyncssh.Error, OSError) as error:
-            if self._settings.other_host:
-                raise CommandFailedError(f"{self._address} did not report the exit code of the command") from error
-            return  # A system that shuts down may close the connection before it sends the exit status.
-        self._check_exit_status(status, stderr)
-
-    def _check_exit_status(self, status: int | None, stderr: str) -> None:
-        """Raise `CommandRejectedError` if the command had no effect, or `CommandFailedError` if it may have had one."""
-        if status == 0:
-            return
-        if status is None and not self._settings.other_host:
-            return  # The machine shut down before it sent the exit status.
-        detail = f"the command on {self._address} " + (
-            "returned no exit code" if status is None else f"exited with code {status}"
-        )
-        detail += self.context.quote(*stderr.splitlines()[-_QUOTED_STDERR_LINES:])
-        # The default command has no effect if it fails. A custom command may have failed halfway.
-        if status in _NOT_RUN_CODES or not self._settings.command:
-            self._command_sent = False
-            raise CommandRejectedError(f"{detail}. Check the sudo rules and permissions of {self._settings.user}")
-        raise CommandFailedError(f"{detail}. Run it on that host to see its output")
+        except (asyncssh.Error, OSError):
+            return None, ""
+        # A command on another host may wait for the machine, and nothing has to be read after it.
+        time_left = self.context.deadline - self.context.clock.monotonic()
+        timeout = time_left if self._settings.other_host else min(_COMMAND_TIMEOUT, self.context.request_timeout())
+        with suppress(BrokenPipeError):  # The command has already ended.
+            channel.write_eof()
+        with suppress(asyncssh.Error, OSError):  # This includes the timeout.
+            await asyncio.wait_for(channel.wait_closed(), timeout)
+        assert isinstance(session, _Session)
+        status = channel.get_exit_status()
+        # asyncssh reports -1 if a signal killed the command.
+        return None if status == -1 else status, session.stderr.decode("utf-8", "replace")
 
 
 class _Session(asyncssh.SSHClientSession[bytes]):
@@ -230,26 +252,6 @@ class _Session(asyncssh.SSHClientSession[bytes]):
 
 class _NoResponseError(ConnectError):
     """The host sent no response at all, not even a TCP reset."""
-
-
-async def _execute(
-    connection: asyncssh.SSHClientConnection, command: str, max_seconds: float | None
-) -> tuple[int | None, str]:
-    """Run a command. Return its exit status, or None if it has none, and the end of its stderr."""
-    try:
-        async with asyncio.timeout(_COMMAND_TIMEOUT):  # asyncssh's own timeout starts only once the command is running.
-            channel, session = await connection.create_session(_Session, command, encoding=None)
-    except TimeoutError as error:
-        raise CommandFailedError(
-            "the login succeeded, but the host did not acknowledge the command. Check the machine"
-        ) from error
-    with suppress(BrokenPipeError):  # The command has already ended.
-        channel.write_eof()
-    await asyncio.wait_for(channel.wait_closed(), max_seconds)
-    assert isinstance(session, _Session)
-    status = channel.get_exit_status()
-    # asyncssh reports -1 if a signal killed the command, which is what a system that shuts down does.
-    return None if status == -1 else status, session.stderr.decode("utf-8", "replace")
 
 
 def fetch_host_key(host: str, port: int) -> str:

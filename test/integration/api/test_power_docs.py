@@ -20,14 +20,14 @@ NOT_RUN = {"proxmox.md": {"pveum"}}
 """Programs that exist only on a vendor's machine, so the tests cannot run them."""
 COUNTERPARTS = ("Real server", "Third-party simulator", "Recorded responses", "Our own stand-in", "Nothing")
 BLOCKS = [
-    pytest.param(list(yaml.safe_load_all(text)), id=f"{page.stem}-{number}")
+    pytest.param(page.name, list(yaml.safe_load_all(text)), id=f"{page.stem}-{number}")
     for page in PAGES
     for number, text in enumerate(code_blocks(page, "yaml"))
 ]
 
 
-@pytest.mark.parametrize("manifests", BLOCKS)
-def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_path, manifests):
+@pytest.mark.parametrize(("page", "manifests"), BLOCKS)
+def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_path, page, manifests):
     slots = [one for one in manifests if one.get("kind") == "Node"]
     secrets = {one["metadata"]["name"]: one["stringData"] for one in manifests if one.get("kind") == "Secret"}
     referenced_secrets = set()
@@ -39,7 +39,8 @@ def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_p
                 if step.driver in DRIVERS:
                     driver_class(step.driver).model.model_validate(step.settings)
                 referenced_secrets |= {name for _, name in step.secrets()}
-    assert secrets.keys() == referenced_secrets
+    created_by_commands = set(re.findall(r"create secret generic (\S+)", "".join(shell_commands(page))))
+    assert secrets.keys() | created_by_commands >= referenced_secrets >= secrets.keys()
 
 
 def test_general_pages_have_only_commands_that_a_test_runs():

@@ -167,8 +167,8 @@ VARIANTS = [
         f"{SNMP} snmp.profile=custom snmp.commandOid=1.3.6.1.4.1.9.1 snmp.onValue=1 snmp.offValue=0",
         "snmp.community",
     ),
-    ("proxmox", "proxmox.address=http://pve.invalid proxmox.node=a proxmox.vmid=100", "proxmox.tokenId proxmox.token"),
-    ("wakeOnLan+talos", f"{WOL} talos.node=NODE.invalid", "talos.ca.crt talos.tls.crt talos.tls.key"),
+    ("proxmox", "proxmox.address=http://pve.invalid proxmox.vmid=100", "proxmox.tokenId proxmox.token"),
+    ("wakeOnLan+talos", f"{WOL} talos.node=NODE.invalid", "talos.talosconfig"),
     ("http+ssh", f"{SSH} {HTTP}?key=$(secret.apiKey)", "http.apiKey"),
     ("http", f"{HTTP} http.powerOff={{path:_/off}} http.offEffect=shutdown http.auth=bearer", "http.token"),
 ]

@@ -4,7 +4,7 @@ import pwd
 
 import pytest
 from devices.home_assistant import HomeAssistant
-from devices.http import Proxmox, Redfish, Shelly
+from devices.http import Redfish, Shelly
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 from typer.testing import CliRunner
@@ -78,18 +78,6 @@ def test_terminated_job_does_not_force_power_off(runner, tmp_path):
         assert runner.switch(bmc, Action.OFF, hardAfterSeconds=40) is ExitCode.UNCONFIRMED
         # The second Job sent a graceful shutdown and then forced the power off.
         assert bmc.commands() == ["off", "off", "off"]
-
-
-def test_proxmox_reports_a_failed_task_and_an_unknown_vm(runner, tmp_path):
-    with Proxmox(tmp_path) as host:
-        host.machine.ignores_commands = True
-        host.failure = "volume 'local:101/disk.qcow2' does not exist"
-        assert runner.switch(host, Action.ON) is ExitCode.UNCONFIRMED
-        assert (
-            "task failed (volume 'local:101/disk.qcow2' does not exist). See the tasks of virt" in runner.messages[-1]
-        )
-        assert runner.switch(host, Action.ON, vmid=102) is ExitCode.SETTING
-        assert "virtual machine 102 on node pve1 was not found" in runner.messages[-1]
 
 
 def test_unknown_home_assistant_entity_is_a_setting_error(runner, tmp_path):

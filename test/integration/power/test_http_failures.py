@@ -4,7 +4,8 @@ import threading
 from datetime import timedelta
 
 import pytest
-from devices.http import Proxmox, Redfish, Shelly
+from devices.http import Redfish, Shelly
+from devices.proxmox import Proxmox
 from devices.sushy import SushyBmc
 
 from homelab_autoscaler.power.driver import ExitCode

@@ -80,7 +80,7 @@ ALL_READINGS = "read watts watt_hours"
 @pytest.mark.parametrize(
     ("device", "pages", "methods", "expected"),
     [
-        (VM, {"": (500, "  busy\nnow")}, "read", "BusyError: returned HTTP 500. See the device's log"),
+        (VM, {"": (500, "  busy\nnow")}, "read", "BusyError: returned HTTP 500 (busy now). See the device's log"),
         (VM, {"": (502, " <html>")}, "read", "BusyError: returned HTTP 502."),
         (VM, {"": (500, {"errors": "locked"})}, "power_on", "UnconfirmedError: returned HTTP 500 (locked)"),
         (VM, {"": (409, {"error": "locked"})}, "power_on", "BusyError: returned HTTP 409 (locked)"),
@@ -90,12 +90,10 @@ ALL_READINGS = "read watts watt_hours"
         (VM, {"": None}, "power_on", "UnconfirmedError: did not respond to the command"),
         (VM, MOVED, "read", ["off"]),
         (VM, MOVED, "power_on", "UnconfirmedError: returned HTTP 301"),
-        (VM, {"": (301, "", ("Location", "http://127.0.0.2/"))}, "read", "UnconfirmedError: returned HTTP 301"),
+        (VM, {"": (301, "", ("Location", "http://127.0.0.2/"))}, "read", "CommandRejectedError: returned HTTP 301"),
         (VM, {"": "text"}, "read", "SettingError: not from Proxmox VE"),
-        (VM, {"": (500, "no such node")}, "read", "SettingError: virtual machine 101 on node pve was not found"),
         (VM, task("running"), "power_on read", [None, "on"]),
         (VM, task("stopped", "WARNINGS: 1"), "power_on read", [None, "on"]),
-        (VM, {"=1": (400, "locked"), "/stop": {}}, "force_off", "CommandRejectedError: locked"),
         (BMC, system("PoweringOff"), "read", ["powering off"]),
         (("redfish", {"system": "1"}), system("PoweringOn"), "read", ["powering on"]),
         (("redfish", {"system": "2"}), system(), "read", 'SettingError: no system "2"'),
@@ -128,8 +126,7 @@ def test_http_response_becomes_a_reading_or_a_specific_error(run, device, pages,
 @pytest.mark.parametrize(
     ("device", "pages", "methods", "bodies"),
     [
-        (VM, {"": {}}, "power_off force_off", ["timeout=3600", "overrule-shutdown=1"]),
-        (VM, {"=1": (400, "unknown: overrule-shutdown"), "/stop": {}}, "force_off", ["overrule-shutdown=1", ""]),
+        (("proxmox", VM[1] | {"hardAfterSeconds": 30}), {"": {}}, "power_off force_off", ["timeout=30", ""]),
         (BMC, system(), "power_off force_off", ['{"ResetType": "GracefulShutdown"}', '{"ResetType": "ForceOff"}']),
         (BMC, button_only("Off"), "power_on", ['{"ResetType": "ForceOn"}']),
     ],
@@ -334,7 +331,10 @@ def test_mqtts_reads_the_ca_from_the_named_secret(run, closed_port):
 
 @pytest.mark.parametrize(
     ("endpoints", "message"),
-    [(None, "refuses connections to the Machine API"), (["127.0.0.77"], "no endpoint responds (127.0.0.77)")],
+    [
+        (None, "refuses connections to the Machine API"),
+        (["127.0.0.78"], "no endpoint responds: cannot connect to 127.0.0.78"),
+    ],
 )
 def test_talos_host_that_refuses_connections_is_not_reported_as_off(runner, tmp_path, endpoints, message):
     host = TalosMachine(tmp_path)
@@ -373,46 +373,3 @@ def test_invalid_ssh_settings_send_no_command(runner, tmp_path, closed_port):
         )
         assert runner.switch(host, Action.OFF, port=closed_port) is ExitCode.CONNECTION
         assert host.received_commands == []
-
-
-def test_default_ssh_command_that_is_killed_by_the_shutdown_counts_as_sent(runner, tmp_path):
-    class Killing(SshMachine):
-        async def _run(self, process):
-            process.exit_with_signal("TERM")
-
-    with Killing(tmp_path) as host:
-        assert runner.switch(host, Action.OFF) is ExitCode.UNCONFIRMED
-
-
-@pytest.mark.parametrize(
-    ("status", "other_host", "code", "message"),
-    [
-        (
-            126,
-            True,
-            ExitCode.REJECTED,
-            "exited with code 126 (first; second; halt: not found). Check the sudo rules and permissions of root",
-        ),
-        (
-            127,
-            False,
-            ExitCode.REJECTED,
-            "exited with code 127 (first; second; halt: not found). Check the sudo rules and permissions of root",
-        ),
-        (1, False, ExitCode.UNCONFIRMED, "exited with code 1 (first; second; halt: not found). Run it on"),
-        (None, True, ExitCode.UNCONFIRMED, "returned no exit code"),
-        (None, False, ExitCode.UNCONFIRMED, "after the power-off command"),
-    ],
-)
-def test_ssh_exit_status_shows_whether_the_command_may_have_run(runner, tmp_path, status, other_host, code, message):
-    class Failing(SshMachine):
-        async def _run(self, process):
-            process.stderr.write("first\nsecond\nhalt: not found\n")
-            if status is None:
-                process.close()
-            else:
-                process.exit(status)
-
-    with Failing(tmp_path) as host:
-        assert runner.switch(host, Action.OFF, command="halt", otherHost=other_host) is code
-    assert message in runner.messages[-1]

@@ -11,7 +11,7 @@ from devices.talos import TalosMachine
 
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.drivers import ssh, talos
+from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import Action
 
 SHORT_TIMEOUT = 0.05
@@ -57,26 +57,26 @@ def test_unresponsive_mqtt_broker_times_out(runner, tmp_path, limit_requests, tc
     )
 
 
-def test_unresponsive_ssh_server_times_out_and_is_not_reported_as_off(runner, tmp_path, monkeypatch, tcp_port):
-    monkeypatch.setattr(ssh, "_LOGIN_TIMEOUT", SHORT_TIMEOUT)
+def test_unresponsive_ssh_server_times_out_and_is_not_reported_as_off(runner, tmp_path, limit_requests, tcp_port):
+    limit_requests(SHORT_TIMEOUT)
     with SshMachine(tmp_path) as machine:
         assert runner.switch(machine, Action.OFF, port=tcp_port) is ExitCode.CONNECTION, runner.messages
 
 
 @pytest.mark.parametrize("more", [{}, {"otherHost": True, "command": "off"}], ids=["itself", "other-host"])
-def test_ssh_server_that_hangs_after_login_times_out(runner, tmp_path, monkeypatch, more):
-    monkeypatch.setattr(ssh, "_COMMAND_TIMEOUT", SHORT_TIMEOUT)
+def test_ssh_server_that_hangs_after_login_times_out(runner, tmp_path, limit_requests, more):
+    limit_requests(1)
     with SshMachine(tmp_path, hangs_after_login=True) as machine:
         assert runner.switch(machine, Action.OFF, **more) is ExitCode.UNCONFIRMED, runner.messages
     assert "did not acknowledge the command" in runner.messages[-1]
 
 
-@pytest.mark.parametrize("endpoints", [None, ["127.0.0.1"]], ids=["itself", "endpoint"])
+@pytest.mark.parametrize("endpoints", [None, ["localhost"]], ids=["itself", "endpoint"])
 def test_unresponsive_talos_api_times_out_and_is_not_reported_as_off(
-    runner, tmp_path, monkeypatch, tcp_port, endpoints
+    runner, tmp_path, monkeypatch, limit_requests, tcp_port, endpoints
 ):
     monkeypatch.setattr(talos, "_PORT", tcp_port)
-    monkeypatch.setattr(talos, "_CALL_TIMEOUT", SHORT_TIMEOUT)
+    limit_requests(SHORT_TIMEOUT)
     assert runner.switch(TalosMachine(tmp_path), Action.OFF, endpoints=endpoints) is ExitCode.CONNECTION, (
         runner.messages
     )

@@ -4,11 +4,12 @@ import pytest
 
 from devices.amt import Amt
 from devices.home_assistant import HomeAssistant, HomeAssistantButton
-from devices.http import Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
+from devices.http import Redfish, Shelly, ShellyGen1, Tasmota
 from devices.http_apis import EspHomeButton, EspHomePlug, Nginx
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.openssh import OpenSshMachine
+from devices.proxmox import Proxmox
 from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine

@@ -18,6 +18,7 @@ from devices import amt, http
 from devices.base import Device
 from devices.home_assistant import HomeAssistant
 from devices.http_apis import EspHomePlug
+from devices.proxmox import Proxmox
 from devices.scripted import ipmi_bmc, serving
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
@@ -66,7 +67,7 @@ _JSON_FIELDS = {
     http.Tasmota: ("StatusSTS", "POWER", "ENERGY", "Power"),
     HomeAssistant: ("state", "attributes"),
     EspHomePlug: ("state", "value"),
-    http.Proxmox: ("data", "status", "exitstatus"),
+    Proxmox: ("data", "status", "exitstatus"),
     http.Redfish: ("Members", "@odata.id", "PowerState", "target", "ResetType@Redfish.AllowableValues"),
 }
 

@@ -44,6 +44,9 @@ class HttpDevice(Device):
             def do_POST(self):
                 device.serve(self, "POST")
 
+            def do_DELETE(self):
+                device.serve(self, "DELETE")
+
         self._server = ThreadingHTTPServer(("127.0.0.1", self.port or free_port()), Handler)
         self._server.daemon_threads = True
         threading.Thread(target=self._server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
@@ -217,38 +220,6 @@ class Tasmota(HttpDevice):
 
     def rejection_response(self):
         return 200, {"Command": "Unknown"}
-
-
-class Proxmox(HttpDevice):
-    """A Proxmox VE host with API tokens and tasks."""
-
-    driver = "proxmox"
-    token = "root@pam!autoscaler"
-
-    def __init__(self, folder):
-        super().__init__(folder)
-        self.secrets = {"tokenId": self.token, "token": PASSWORD}
-        self.wrong_secrets = {"tokenId": self.token, "token": "an0ther-secret"}
-        self.failure = ""
-
-    def settings(self):
-        return {"address": self.address, "node": "pve1", "vmid": 101, "secretName": "device"}
-
-    def challenge(self, request, method, path, query):
-        return None if request.headers.get("Authorization") == f"PVEAPIToken={self.token}={PASSWORD}" else ""
-
-    def answer(self, method, path, query, body):
-        _, _, subpath = path.partition("/api2/json/nodes/pve1/")
-        if subpath == "qemu/101/status/current":
-            return 200, {
-                "data": {"status": self.machine.report(on="running", off="stopped", unknown="unknown"), "vmid": 101}
-            }
-        if subpath.startswith("tasks/"):
-            return 200, {"data": {"status": "stopped", "exitstatus": self.failure or "OK"}}
-        if subpath.startswith("qemu/101/status/"):
-            self.machine.command(on=subpath.endswith("start"))
-            return 200, {"data": "UPID:pve1:0000C530:001C9BEC:5F5E1000:qmstart:101:root@pam!autoscaler:"}
-        return 500, {"data": None, "message": "Configuration file 'nodes/pve1/qemu-server/102.conf' does not exist"}
 
 
 class Redfish(HttpDevice):

@@ -24,9 +24,8 @@ mount -t tmpfs -o mode=755 none /etc/sudoers.d
 install -m 440 /mnt/sudoers /etc/sudoers.d/test
 sed '/^nobody:/s|[^:]*$|/bin/sh|' /etc/passwd > /mnt/passwd
 mount --bind /mnt/passwd /etc/passwd
-exec /usr/sbin/sshd -D -e -f /mnt/sshd_config
 """
-"""Starts sshd in a mount namespace, where the unprivileged user can log in and systemctl is harmless."""
+"""Prepares a mount namespace, where the unprivileged user can log in and systemctl is harmless."""
 
 
 class OpenSshMachine(Device):
@@ -42,6 +41,7 @@ class OpenSshMachine(Device):
     off_only = True
     runs_on_machine = True
     immune_to = ANSWERS_ONLY_WHILE_ON
+    _start = "exec /usr/sbin/sshd -D -e -f /mnt/sshd_config"
 
     def __init__(self, folder, forced_by="authorized_keys", sudo_rule=""):
         super().__init__(folder)
@@ -76,7 +76,7 @@ class OpenSshMachine(Device):
             + ("ForceCommand /mnt/off.sh\n" if self._forced_by == "sshd_config" else "")
         )
         subprocess.run(["mkdir", "-p", "/run/sshd"], check=True)
-        command = ["unshare", "--mount", "sh", "-ec", _ISOLATE, "sh", self.folder]
+        command = ["unshare", "--mount", "sh", "-ec", _ISOLATE + self._start, "sh", self.folder, str(self.port)]
         self._server = ServerProcess(command, self.folder / "sshd.log", tcp_ready(self.port))
         self._watch = threading.Thread(target=self._drop_connections_after_exit, daemon=True)
         self._watch.start()
@@ -90,6 +90,10 @@ class OpenSshMachine(Device):
         self._server.stop()
         self._watch.join()
 
+    def run_instead(self, script):
+        """Replace the shell script that runs for each command. It starts in the test's folder."""
+        (self.folder / "off.sh").write_text(f"#!/bin/sh\ncd /mnt\n{script}\n")
+
     def settle(self):
         if self.commands() and not (self.folder / "ignores_commands").exists():
             self._watch.join(30)
@@ -97,3 +101,14 @@ class OpenSshMachine(Device):
     def _drop_connections_after_exit(self):
         self._server.wait()
         self._dead_port = UnresponsivePort(self.port)
+
+
+class DropbearMachine(OpenSshMachine):
+    """The same machine with Dropbear, the SSH server of OpenWrt."""
+
+    _start = """
+    mount -t tmpfs -o mode=700 none /root
+    install -D -m 600 /mnt/allowed /root/.ssh/authorized_keys
+    dropbearconvert openssh dropbear /mnt/host /root/host
+    exec /usr/sbin/dropbear -F -E -s -r /root/host -P /mnt/pid -p "127.0.0.1:$2"
+    """

@@ -14,7 +14,7 @@ from datetime import UTC, datetime, timedelta
 
 import grpc
 from cryptography import x509
-from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.x509.oid import NameOID
 from sandbox_helpers import protobuf
@@ -28,9 +28,9 @@ _DAY = timedelta(days=1)
 _TIMEOUT = 30
 
 
-def _issue(organization, authority=None):
-    """Return an Ed25519 (certificate, key) pair. Without an authority, the certificate is a self-signed CA."""
-    key, now = Ed25519PrivateKey.generate(), datetime.now(UTC)
+def issue(organization, authority=None, key=None, age=timedelta()):
+    """Return a (certificate, key) pair, by default with Ed25519. Without an authority, it is a self-signed CA."""
+    key, now = key or Ed25519PrivateKey.generate(), datetime.now(UTC) - age
     subject = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization)])
     issuer, signer = subject, key
     if authority:
@@ -41,13 +41,16 @@ def _issue(organization, authority=None):
         .add_extension(x509.BasicConstraints(ca=authority is None, path_length=None), critical=True)
         .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), critical=False)
     )
-    return builder.sign(signer, None), key
+    return builder.sign(signer, None if isinstance(signer, Ed25519PrivateKey) else hashes.SHA256()), key
 
 
 def _pem(certificate, key):
-    pem, unencrypted = serialization.Encoding.PEM, serialization.NoEncryption()
-    private = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, unencrypted)
-    return certificate.public_bytes(pem).decode(), private.decode()
+    """Return a certificate and its key as talosctl writes them. An Ed25519 key has a PEM label of its own."""
+    is_ed25519 = isinstance(key, Ed25519PrivateKey)
+    key_format = serialization.PrivateFormat.PKCS8 if is_ed25519 else serialization.PrivateFormat.TraditionalOpenSSL
+    private = key.private_bytes(serialization.Encoding.PEM, key_format, serialization.NoEncryption()).decode()
+    private = private.replace("PRIVATE KEY", "ED25519 PRIVATE KEY") if is_ed25519 else private
+    return certificate.public_bytes(serialization.Encoding.PEM).decode(), private
 
 
 class _TlsProxy(socketserver.ThreadingTCPServer):
@@ -84,6 +87,8 @@ class TalosMachine(Device):
         folder: For temporary files.
         authority: (certificate, key) of the Talos CA. By default a new one is created.
         role: The role in the client certificate.
+
+    If a request names another node, the simulator acts as an endpoint that forwards it and stays up itself.
     """
 
     driver = "talos"
@@ -93,23 +98,16 @@ class TalosMachine(Device):
 
     def __init__(self, folder, authority=None, role="os:operator"):
         super().__init__(folder)
-        authority = authority or _issue("talos")
+        self.authority = authority = authority or issue("talos")
         trusted = _pem(*authority)[0]
         own = folder / "talos-node.pem"
-        own.write_text("".join(_pem(*_issue("node", authority))))
+        own.write_text("".join(_pem(*issue("node", authority))).replace("ED25519 PRIVATE", "PRIVATE"))
         self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._tls.load_cert_chain(own)
         self._tls.load_verify_locations(cadata=trusted)
         self._tls.verify_mode = ssl.CERT_REQUIRED
         self._tls.set_alpn_protocols(["h2"])
-
-        def secret(signer):
-            certificate, key = _pem(*_issue(role, signer))
-            # talosctl writes PKCS #8 under a PEM label of its own.
-            key = key.replace("PRIVATE KEY-----", "ED25519 PRIVATE KEY-----")
-            return {"ca.crt": trusted, "tls.crt": certificate, "tls.key": key}
-
-        self.secrets, self.wrong_secrets = secret(authority), secret(_issue("talos"))
+        self.secrets, self.wrong_secrets = self.login(issue(role, authority)), self.login(issue(role, issue("talos")))
         self._server = self._proxy = self._dead_port = None
         self._stop_lock = threading.Lock()
         self.port = 0
@@ -117,6 +115,14 @@ class TalosMachine(Device):
         self.proxy_error = ""
         """If set, the error with which this endpoint reports that the target node is unreachable."""
         self.loses_shutdown_reply = False
+        self.errors_after_shutdown = ["dial tcp 10.0.0.37:50000: connect: no route to host"]
+        """The next values of `proxy_error` once the machine has shut down. The last one stays."""
+        self._is_endpoint = False
+
+    def login(self, pair):
+        """Return the Secret with separate keys for a client's (certificate, key) pair."""
+        certificate, key = _pem(*pair)
+        return {"ca.crt": _pem(*self.authority)[0], "tls.crt": certificate, "tls.key": key}
 
     def settings(self):
         return {"node": "127.0.0.1", "secretName": "device"}
@@ -151,7 +157,7 @@ class TalosMachine(Device):
                 self._dead_port = UnresponsivePort(self.port)
 
     def settle(self):
-        if not self.machine.on:
+        if not self.machine.on and not self._is_endpoint:
             self.stop()
 
     def talosconfig(self):
@@ -164,10 +170,17 @@ class TalosMachine(Device):
         return protobuf.bytes_field(1, protobuf.bytes_field(5, self.talosconfig().encode()))
 
     def _version(self, _request, context):
-        self.requested_nodes.append(dict(context.invocation_metadata()).get("node"))
+        metadata = dict(context.invocation_metadata())
+        self.requested_nodes.append(metadata.get("node") or metadata.get("nodes"))
+        self._is_endpoint = self.requested_nodes[-1] is not None
+        if self._is_endpoint and not self.machine.on and self.errors_after_shutdown:
+            self.proxy_error = self.errors_after_shutdown.pop(0)
+        error = f'connection error: desc = "transport: Error while dialing: {self.proxy_error}"'
+        if self.proxy_error and "nodes" in metadata:  # The error is in Metadata.error of a successful response.
+            return protobuf.bytes_field(1, protobuf.bytes_field(1, protobuf.bytes_field(2, error.encode())))
         if self.proxy_error:
-            context.abort(grpc.StatusCode.UNAVAILABLE, self.proxy_error)
-        return b"\n\x02\x12\x00"  # A response with a field that the client does not know.
+            context.abort(grpc.StatusCode.UNAVAILABLE, error)
+        return protobuf.bytes_field(1, protobuf.bytes_field(2, protobuf.bytes_field(1, b"v1.12.6")))
 
     def _shutdown(self, request, context):
         assert ShutdownRequest.FromString(request).force
@@ -177,6 +190,6 @@ class TalosMachine(Device):
             context.abort(grpc.StatusCode.FAILED_PRECONDITION, "an upgrade is under way")
         if self.loses_shutdown_reply:
             context.abort(grpc.StatusCode.UNAVAILABLE, "error reading from server: EOF")
-        if not self.machine.on:
+        if not self.machine.on and not self._is_endpoint:
             context.add_callback(threading.Thread(target=self.stop).start)
-        return b""
+        return protobuf.bytes_field(1, protobuf.bytes_field(2, b"actor"))

@@ -1500,7 +1500,7 @@ spec:
                           description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
                           type: boolean
                         node:
-                          description: 'Name of the Proxmox node.'
+                          description: 'Proxmox node to try first. The guest is found on any node of the cluster.'
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1514,14 +1514,13 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                               rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                         vmid:
-                          description: 'ID of the virtual machine.'
+                          description: 'ID of the virtual machine or container.'
                           format: int64
                           maximum: 999999999
                           minimum: 100
                           type: integer
                       required:
                         - address
-                        - node
                         - vmid
                         - secretName
                       type: object
@@ -2304,7 +2303,6 @@ spec:
                               type: integer
                           required:
                             - address
-                            - node
                             - vmid
                             - secretName
                           type: object
@@ -2945,7 +2943,6 @@ spec:
                                     type: integer
                                 required:
                                   - address
-                                  - node
                                   - vmid
                                   - secretName
                                 type: object
@@ -3466,7 +3463,7 @@ spec:
                           description: 'Use the Talos Linux Machine API.'
                           properties:
                             endpoints:
-                              description: 'Talos endpoints that proxy the call, such as control plane nodes. Defaults to the node itself.'
+                              description: 'Control plane nodes that proxy the call. Defaults to the node itself.'
                               items:
                                 maxLength: 253
                                 minLength: 1
@@ -3488,7 +3485,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             secretName:
-                              description: 'Secret with `ca.crt`, `tls.crt` and `tls.key` from a `talosconfig` with the `os:operator` role.'
+                              description: 'Secret with a `talosconfig`, or with `ca.crt`, `tls.crt` and `tls.key`. It needs the `os:operator` role.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -4384,7 +4381,6 @@ spec:
                               type: integer
                           required:
                             - address
-                            - node
                             - vmid
                             - secretName
                           type: object

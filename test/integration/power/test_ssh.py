@@ -1,0 +1,160 @@
+"""The ssh driver and the examples on its page, against real SSH servers."""
+
+import pytest
+from devices.http import Shelly
+from devices.openssh import DropbearMachine, OpenSshMachine
+from devices.ssh import SshMachine
+from driver_pages import PageCommand, PageSlot
+
+from homelab_autoscaler.power.driver import DeviceState, ExitCode
+from homelab_autoscaler.power.drivers.ssh import SshDriver
+from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+
+ENDINGS = {
+    "TERM": "kill -TERM $$",
+    "HUP": "kill -HUP $$",
+    "KILL": "kill -KILL $$",
+    "129": "exit 129",
+    "137": "exit 137",
+    "143": "exit 143",
+    "255": "exit 255",  # https://github.com/coreos/bugs/issues/1009
+    "closed connection": "kill -KILL $PPID",
+    # https://github.com/coreos/fleet/pull/1099
+    "lost D-Bus": "echo 'Warning! D-Bus connection terminated.' >&2; exit 1",
+}
+"""How a power-off command can end while its shutdown proceeds."""
+LIBVIRT = """
+sleep() { :; }
+virsh() {
+  echo "<node><domain type='test' xmlns:test='http://libvirt.org/schemas/domain/test/1.0'><name>$(cat name)</name>
+    <memory>8192</memory><os><type>hvm</type></os><test:runstate>$(cat state)</test:runstate></domain></node>" > node
+  command virsh -c test:///mnt/node "$@" || return
+  case $1 in start) echo 1 > state; echo on >> ledger ;; shutdown) echo 5 > state; echo off >> ledger ;; esac
+}
+eval "$SSH_ORIGINAL_COMMAND"
+"""
+"""The test driver of virsh forgets changes when it exits, so a file keeps the state: 1 is running, 5 is shut off."""
+
+
+def exiting_with(status):
+    class Exiting(SshMachine):
+        async def _run(self, process):
+            self.received_commands.append(process.command)
+            process.stderr.write("halt: failed\n")
+            if status is None:
+                process.close()
+            else:
+                process.exit(status)
+
+    return Exiting
+
+
+def shut_down_and_cut(runner, host, plug, **settings):
+    plug.machine.on = True
+    steps = DriverStep("ssh", host.settings() | settings), DriverStep("plug", plug.settings() | {"cutRunning": True})
+    return runner.run(PowerRequest(Action.OFF, steps, 180), [host], {"device": host.secrets | plug.secrets})
+
+
+@pytest.mark.parametrize(
+    ("status", "action", "other_host", "code", "message"),
+    [
+        (1, Action.OFF, False, ExitCode.REJECTED, "exited with code 1 (halt: failed). Check the command"),
+        (1, Action.OFF, True, ExitCode.REJECTED, "exited with code 1"),
+        (1, Action.ON, True, ExitCode.UNCONFIRMED, "exited with code 1 (halt: failed). Run it on"),
+        (127, Action.ON, True, ExitCode.REJECTED, "exited with code 127"),
+        (143, Action.OFF, False, ExitCode.UNCONFIRMED, "still on"),
+        (255, Action.OFF, True, ExitCode.UNCONFIRMED, "exited with code 255"),
+        (None, Action.OFF, True, ExitCode.UNCONFIRMED, "returned no exit code"),
+    ],
+)
+def test_exit_status_shows_whether_the_command_had_an_effect(
+    runner, tmp_path, status, action, other_host, code, message
+):
+    with exiting_with(status)(tmp_path) as host:
+        assert runner.switch(host, action, command="halt", otherHost=other_host) is code
+    assert message in runner.messages[-1]
+    assert host.received_commands == ["halt"]
+
+
+def test_machine_that_refuses_connections_after_the_command_is_still_powering_off(runner, tmp_path):
+    with SshMachine(tmp_path) as host:
+        driver = SshDriver(SshDriver.model.model_validate(host.settings()), runner.context(host.secrets))
+        driver.power_off()
+    assert driver.read() is DeviceState.POWERING_OFF
+    driver.close()
+
+
+@pytest.mark.partners
+@pytest.mark.parametrize(
+    ("server", "ending"),
+    [
+        pytest.param(
+            server, ending, marks=() if (server, ending) == (OpenSshMachine, "143") else pytest.mark.exhaustive
+        )
+        for server in (OpenSshMachine, DropbearMachine)
+        for ending in ENDINGS
+    ],
+)
+def test_command_that_is_ended_by_its_own_shutdown_counts_as_sent(runner, tmp_path, server, ending):
+    with server(tmp_path) as host:
+        host.run_instead(f"echo off >> ledger; kill $(cat pid); {ENDINGS[ending]}")
+        assert runner.switch(host, Action.OFF) is ExitCode.DONE, runner.messages
+        assert host.commands() == ["off"]
+
+
+@pytest.mark.partners
+def test_custom_command_for_which_sudo_needs_a_password_stops_the_sequence(runner, tmp_path):
+    """Users report this setup often, for example in https://github.com/home-assistant/core/issues/125783."""
+    with OpenSshMachine(tmp_path, forced_by=None, sudo_rule="ALL") as host, Shelly(tmp_path) as plug:
+        code = shut_down_and_cut(runner, host, plug, user="nobody", command="sudo systemctl poweroff")
+        assert (code, host.commands(), plug.commands()) == (ExitCode.REJECTED, [], []), runner.messages
+    assert "a password is required" in runner.messages[-1]
+
+
+@pytest.mark.partners
+def test_machine_that_rejects_logins_after_the_command_keeps_its_power(runner, tmp_path):
+    with OpenSshMachine(tmp_path) as host, Shelly(tmp_path) as plug:
+        host.run_instead("rm allowed; exit 143")
+        assert shut_down_and_cut(runner, host, plug) is ExitCode.UNCONFIRMED, runner.messages
+        assert shut_down_and_cut(runner, host, plug) is ExitCode.CREDENTIALS, runner.messages
+        assert plug.commands() == []
+
+
+@pytest.mark.partners
+def test_documented_login_and_suspend_slot_work(runner, tmp_path):
+    with OpenSshMachine(tmp_path) as host:
+        host.machine.ignores_commands = True
+        trust = f"-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -p {host.port}"
+        PageCommand("ssh.md", "ssh").run({"key": f"{tmp_path}/user", "autoscaler@10.0.0.32": f"{trust} 127.0.0.1"})
+        host.machine.ignores_commands = False
+        (tmp_path / "ledger").unlink()
+        assert PageSlot("sleep.md", "desk-6").run(runner, Action.OFF, host) is ExitCode.DONE, runner.messages
+    assert (tmp_path / "asked").read_text().splitlines() == ["true", "sudo -n systemctl suspend"]
+
+
+@pytest.mark.partners
+def test_libvirt_recipe_is_idempotent_and_fails_for_an_unknown_domain(runner, tmp_path):
+    slot = PageSlot("ssh.md", "vm-1")
+    with OpenSshMachine(tmp_path) as host:
+        host.machine.ignores_commands = True
+        host.run_instead(LIBVIRT)
+        (tmp_path / "name").write_text("vm-1")
+        (tmp_path / "state").write_text("5")
+        for action in (Action.ON, Action.ON, Action.OFF, Action.OFF):
+            assert slot.run(runner, action, host) is ExitCode.DONE, runner.messages
+        assert host.commands() == ["on", "off"]
+        (tmp_path / "name").write_text("renamed")
+        assert slot.run(runner, Action.OFF, host) is ExitCode.REJECTED, runner.messages
+
+
+@pytest.mark.partners
+def test_router_recipe_works_with_dropbear(runner, tmp_path):
+    slot = PageSlot("ssh.md", "desk-3")
+    with DropbearMachine(tmp_path) as host:
+        power_off = (tmp_path / "off.sh").read_text()
+        host.run_instead('etherwake() { echo "$3" > woken; }; eval "$SSH_ORIGINAL_COMMAND"')
+        assert slot.run(runner, Action.ON, host) is ExitCode.DONE, runner.messages
+        assert (tmp_path / "woken").read_text() == "52:54:00:12:34:56\n"
+        host.run_instead(power_off)
+        assert slot.run(runner, Action.OFF, host) is ExitCode.DONE, runner.messages
+        assert host.commands() == ["off"]
