@@ -3,6 +3,7 @@
 import pytest
 from devices.home_assistant import HomeAssistant
 from devices.http import Shelly, ShellyGen1, Tasmota
+from devices.ssh import SshMachine
 
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import ExitCode
@@ -67,3 +68,23 @@ def test_running_machine_keeps_its_power_when_the_meter_reports_no_finite_number
         monkeypatch.setattr(type(plug.machine), "watts", watts)
         assert runner.switch(plug, Action.OFF, idleBelowWatts=8) is not ExitCode.DONE
         assert plug.machine.on
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("ssh_settings", "plug_settings", "watts"),
+    [({"command": "sudo poweroff"}, {"cutRunning": True}, 60.0), ({}, {"idleBelowWatts": 8}, 0.0)],
+    ids=["sudo asks for a password", "meter is stuck at zero"],
+)
+def test_plug_stays_on_if_the_ssh_step_does_not_shut_the_machine_down(
+    runner, tmp_path, monkeypatch, ssh_settings, plug_settings, watts
+):
+    with SshMachine(tmp_path) as host, Shelly(tmp_path) as plug:
+        host.machine.rejects_commands = bool(ssh_settings)
+        host.machine.ignores_commands = plug.machine.on = True
+        monkeypatch.setattr(type(plug.machine), "watts", watts)
+        steps = (DriverStep("ssh", host.settings() | ssh_settings), DriverStep("plug", plug.settings() | plug_settings))
+        request = PowerRequest(Action.OFF, steps, 150, verified_meters=(steps[1].meter_id,))
+        code, text = run.execute_request(request, runner.context(host.secrets | plug.secrets))
+    assert (plug.commands(), code is ExitCode.DONE) == ([], False), text
+    assert ("password is required" if ssh_settings else "last saw the machine on") in text

@@ -50,6 +50,7 @@ READABLE_STATUS_FIELDS = {
     "get": "not a field: the status of a Cluster API Machine is a dictionary",
     "last_claim": "the attempt count and the name of the next claim derive from it",
     "manager_away": "time without an operator counts as unknown energy use",
+    "meters": "a power Job is told which meters have worked before; it never selects an operation",
     "observed_generation": "shows whether the spec has changed",
     **dict.fromkeys(
         ("last_scheduled_time", "next_cleanup", "reclaim", "shutdown_started_at", "skip_until"),
