@@ -109,7 +109,7 @@ class World:
         context = DriverContext((), self)
         drivers = {"ssh": _SshDriver, "plug": _PlugDriver, "redfish": _BmcDriver}
         with (
-            patch.object(run, "driver_class", drivers.get),
+            patch.object(run, "driver_class", lambda name, _settings: drivers[name]),
             patch.object(evidence, "_accepts_connection", lambda _: self.network_state() is DeviceState.ON),
         ):
             code, text = run.execute_request(request, context)

@@ -258,7 +258,7 @@ def test_hanging_step_leaves_the_next_step_enough_time_to_force_power_off(device
         return device
 
     driver_type.model = GracefulShutdownSettings
-    monkeypatch.setattr(run, "driver_class", lambda _: driver_type)
+    monkeypatch.setattr(run, "driver_class", lambda *_: driver_type)
     steps = (DriverStep("ssh", {}), DriverStep("redfish", {"hardAfterSeconds": 120}))
     code, _ = run.execute_request(PowerRequest(Action.OFF, steps, timeout=300), device.context)
     assert code is ExitCode.DONE

@@ -165,7 +165,7 @@ def scripts(**changes):
 def run_job(script):
     device = ScriptedDevice(script, DriverContext((), Clock(script.stop_at)))
     step = DriverStep("redfish", {"hardAfterSeconds": script.hard_after})
-    with patch.object(run, "driver_class", lambda _: device):
+    with patch.object(run, "driver_class", lambda *_: device):
         try:
             code, _ = run.execute_request(PowerRequest(script.action, (step,), TIMEOUT), device.context)
         except ValueError:  # The entry point of the Job reports an unexpected error in this way.
