@@ -27,7 +27,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.replies import decode_json, describe_error
+from homelab_autoscaler.power.replies import decode_body, describe_error
 from homelab_autoscaler.power.tls import context_for_ca, tls_error
 
 if TYPE_CHECKING:
@@ -70,8 +70,11 @@ class BrokerClient:
         self._login = None
         if settings.secret_name:
             self._login = tuple(context.secret(settings.secret_name, key) for key in ("username", "password"))
-        broker = urlsplit(settings.broker)
-        self._host, self._port = broker.hostname or "", broker.port or _PORTS[broker.scheme]
+        try:
+            broker = urlsplit(settings.broker)
+            self._host, self._port = broker.hostname or "", broker.port or _PORTS[broker.scheme]
+        except ValueError as error:
+            raise SettingError(f'broker "{settings.broker}" is not valid. Use mqtt://HOST:PORT') from error
         self._tls = None
         if broker.scheme == "mqtts":
             ca_secret = settings.ca_secret_name
@@ -132,7 +135,7 @@ class BrokerClient:
         properties = Properties(PacketTypes.PUBLISH)  # type: ignore[no-untyped-call]
         properties.MessageExpiryInterval = _MESSAGE_EXPIRY
         self._context.raise_if_stopped()
-        self._context.transcript.sent("PUBLISH", topic, payload)
+        self._context.transcript.sent("PUBLISH", topic, data=decode_body(payload.encode()))
         message_id = self._client.publish(topic, payload, qos=1, properties=properties).mid
         if not self._wait(lambda: message_id in self._publish_results, self._context.query_timeout()):
             self.close()
@@ -218,11 +221,8 @@ class BrokerClient:
         if len(payload) > _MAX_PACKET_BYTES or message.topic not in self._topics:
             return
         if self._context.transcript.is_recording:
-            data = decode_json(payload)
             label = "retained" if message.retain else ""
-            self._context.transcript.received(
-                message.topic, label, data=payload.decode("utf-8", "replace") if data is None else data
-            )
+            self._context.transcript.received(message.topic, label, data=decode_body(payload))
         with self._updated:
             self._deliver(message.topic, payload, bool(message.retain))
             self._updated.notify_all()

@@ -30,8 +30,8 @@ _RESEND_INTERVAL: Final = 3.0
 """Seconds after which a datagram counts as lost, unless the agent has been slower before."""
 _LIBRARY_TIMEOUT: Final = 3600
 """pysnmp discards a reply after its own timeout, so that is as long as the longest Job."""
-_MIN_PASSWORD_LENGTH: Final = 8
-"""See RFC 3414, section 11.2."""
+_MAX_USER_LENGTH, _MIN_PASSWORD_LENGTH = 32, 8
+"""See RFC 3414, sections 2.4 and 11.2."""
 _AUTH_PROTOCOLS: Final = {
     "MD5": hlapi.USM_AUTH_HMAC96_MD5,
     "SHA": hlapi.USM_AUTH_HMAC96_SHA,
@@ -129,7 +129,7 @@ class SnmpClient:
         result = next((found for name, found in bindings if str(name) == oid), None)
         is_number = isinstance(result, Integer | OctetString) and not isinstance(result, _COUNTER_TYPES)
         number = parse_number(result) if is_number else None  # Some PDUs report their watts as text.
-        transcript.received(error or type(result).__name__, data=number)
+        transcript.received(error or type(result).__name__, "" if number is None else f"{number:.10g}")
         return error, number
 
     async def _exchange(self, oid: str, value: int | None) -> Any:
@@ -184,7 +184,7 @@ def _login(settings: Snmp, context: DriverContext) -> Any:
         # "device" only names the entry inside pysnmp.
         return hlapi.CommunityData("device", context.secret(name, "community").encode(), mpModel=int(version != "v1"))
     context.transcript.note("SNMP v3", settings.auth_protocol, settings.priv_protocol)
-    user = context.secret(name, "username").encode()
+    user = context.parse_secret(name, "username", _user, f"one line of at most {_MAX_USER_LENGTH} characters")
     keys = ("authPassword",) if settings.priv_protocol == "none" else ("authPassword", "privPassword")
     return hlapi.UsmUserData(
         user,
@@ -192,6 +192,12 @@ def _login(settings: Snmp, context: DriverContext) -> Any:
         authProtocol=_AUTH_PROTOCOLS[settings.auth_protocol],
         privProtocol=_PRIV_PROTOCOLS[settings.priv_protocol],
     )
+
+
+def _user(text: str) -> bytes:
+    if len(user := text.encode()) > _MAX_USER_LENGTH or not text.isprintable():
+        raise ValueError
+    return user
 
 
 def _password(text: str) -> bytes:

@@ -89,7 +89,7 @@ class MqttDriver(Driver):
         self._previous_power: list[str | None] = []
         """The power field of the previous message on this connection. Empty before the first message."""
         self._is_offline = False
-        self._is_outdated = False
+        self._last_seen: str | None = None
 
     def read(self) -> DeviceState:
         """Return the relay state that the plug publishes."""
@@ -107,9 +107,10 @@ class MqttDriver(Driver):
     def watts(self) -> PowerDraw | None:
         """Return the last power draw that the plug published, after a query if there is a query topic."""
         self._connect()
-        if self._answers_power_queries and self._query_power(_RESPONSE_TIMEOUT) and self._power is not None:
-            self._power = self._power._replace(received_at=self.context.clock.monotonic())
-        elif topic := self._settings.query_topic:
+        if self._answers_power_queries and self._query_power(_RESPONSE_TIMEOUT):
+            watts = self._power.watts if self._power else None
+            return None if watts is None else PowerDraw(watts, report_id=self._last_seen)
+        if topic := self._settings.query_topic:
             self._query_state(topic)
         if self._power is None and not self._zigbee_topic:
             if self._settings.query_topic and self._power_topic == self._settings.state_topic:
@@ -203,7 +204,7 @@ class MqttDriver(Driver):
             return ConnectError("the connection to the broker was lost. Check the broker")
         if self._is_offline:
             return ConnectError(f"the plug is offline according to {self._settings.availability_topic}. Check the plug")
-        if self._is_outdated:
+        if _is_outdated(self._last_seen):
             return ConnectError("last_seen in the plug's message is too old. Check the plug and the server's clock")
         fix = "Check the plug, stateTopic and queryTopic" if self._settings.query_topic else "Set queryTopic"
         return ConnectError(
@@ -218,8 +219,8 @@ class MqttDriver(Driver):
             return
         if is_retained:
             return
-        self._is_outdated = _seconds_since(_payload_field(payload, "last_seen")) > _MAX_MESSAGE_AGE
-        if self._is_outdated:
+        self._last_seen = _payload_field(payload, "last_seen")
+        if _is_outdated(self._last_seen):
             return
         state = _payload_field(payload, settings.state_field) if topic == settings.state_topic else None
         if state is not None:
@@ -253,11 +254,11 @@ def _payload_field(payload: bytes, path: str) -> str | None:
     return json_text(decode_json(payload), *path.split(".")) or None
 
 
-def _seconds_since(last_seen: str | None) -> float:
-    """Return the age of a time in ISO 8601 or in milliseconds since 1970, or 0 if the text is neither."""
+def _is_outdated(last_seen: str | None) -> bool:
+    """Return whether the text is a time in ISO 8601 or in milliseconds since 1970, and too long ago."""
     if (milliseconds := parse_number(last_seen)) is not None:
-        return time.time() - milliseconds / 1000
+        return time.time() - milliseconds / 1000 > _MAX_MESSAGE_AGE
     try:
-        return time.time() - datetime.fromisoformat(last_seen or "").timestamp()
+        return time.time() - datetime.fromisoformat(last_seen or "").timestamp() > _MAX_MESSAGE_AGE
     except (ValueError, OverflowError):
-        return 0
+        return False

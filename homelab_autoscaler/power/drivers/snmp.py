@@ -192,7 +192,8 @@ class SnmpDriver(Driver):
         self._client.close()
 
     def _oid(self, template: str) -> str:
-        return template.format(outlet=self._settings.outlet, group=self._settings.group).lstrip(".")
+        numbers = template.format(outlet=self._settings.outlet, group=self._settings.group).lstrip(".").split(".")
+        return ".".join(str(int(number)) for number in numbers)
 
     def _get(self, template: str) -> float | None:
         return self._client.get(self._oid(template)) if template else None

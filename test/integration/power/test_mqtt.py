@@ -126,6 +126,7 @@ def test_message_with_an_old_last_seen_is_ignored(plug, open_driver, limit_reque
     plug.cache["last_seen"] = int(time.time() * 1000)
     driver = open_driver(plug)
     assert driver.read() is DeviceState.OFF
+    assert driver.watts().report_id == str(plug.cache["last_seen"])
     plug.cache["last_seen"] = last_seen
     limit_requests(1.5)
     with pytest.raises(ConnectError, match="last_seen"):

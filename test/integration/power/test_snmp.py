@@ -79,6 +79,7 @@ def test_v3_protocols_power_on(runner, start, auth, priv):
         ({}, {"authProtocol": "MD5"}, ExitCode.CREDENTIALS, "authProtocol"),
         ({}, {"privProtocol": "none"}, ExitCode.CREDENTIALS, "privProtocol"),
         ({"privPassword": "an0ther-s3cret"}, {}, ExitCode.CONNECTION, "privPassword"),
+        ({"username": "u" * 33}, {}, ExitCode.SETTING, 'username of Secret "device" is not'),
         ({"privPassword": "sh0rt"}, {}, ExitCode.SETTING, 'privPassword of Secret "device" is not at least 8'),
     ],
 )

@@ -42,7 +42,7 @@ class _BrokerDevice(Device):
     def __init__(self, folder, **fields):
         super().__init__(folder)
         self.fields = fields
-        self.secrets = {"username": "autoscaler", "password": "s3cret-mqtt"}
+        self.secrets = {"username": "autoscaler", "password": "s3cret-pw-7"}
         self.wrong_secrets = {"username": "autoscaler", "password": "an0ther"}
         self.port, self.secure_port = free_port(), free_port()
         now = datetime.now(UTC)
