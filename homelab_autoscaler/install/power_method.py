@@ -13,7 +13,7 @@ from pydantic.alias_generators import to_pascal, to_snake
 
 from homelab_api import drivers
 from homelab_api.crd.openapi import object_schema
-from homelab_api.driver_catalog import DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, is_relay
+from homelab_api.driver_catalog import DRIVERS, PLUG_IS_BUTTON, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, is_relay
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,6 +39,13 @@ def field_schema(driver: str, path: str) -> JsonObject:
     for name in path.split("."):
         schema = schema.get("properties", {}).get(name) or schema.get("additionalProperties") or {}
     return schema
+
+
+def only_powers_on(driver: str, startup_settings: JsonObject) -> bool:
+    """Return whether a shutdown needs other settings. An SSH command or a script has only one effect."""
+    if driver == "plug":
+        return PLUG_IS_BUTTON.holds(startup_settings) and startup_settings.get("toggle") is False
+    return driver == "ssh"
 
 
 def find_driver(text: str) -> str | None:
@@ -79,8 +86,7 @@ class PowerMethod:
         on_settings = settings_for(self.on, "startup")
         if self.on == self.off and DRIVERS[self.on].two_way:
             return {self.on: on_settings}
-        # SSH powers on through another host, so its two operations have different settings.
-        is_same_device = self.on == self.off != "ssh"
+        is_same_device = self.on == self.off and not only_powers_on(self.on, on_settings)
         off_settings = on_settings if is_same_device else settings_for(self.off, "shutdown")
         shutdown: JsonObject = {self.off: off_settings}
         if is_relay(self.on, on_settings) and not is_relay(self.off, off_settings):

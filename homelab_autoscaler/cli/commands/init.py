@@ -41,7 +41,7 @@ def init(
             "--set",
             metavar="[NODE:]DRIVER.FIELD=VALUE",
             help="A driver setting or user name, such as ipmi.address=10.0.0.21 or http.powerOn.path=/on. "
-            "For ssh+ssh, write startup or "
+            "For ssh+ssh or two scripts, write startup or "
             "shutdown as the DRIVER. Can be repeated.",
         ),
     ] = None,

@@ -6,12 +6,12 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.driver_catalog import DRIVERS, is_relay
+from homelab_api.driver_catalog import DRIVERS, PLUG_IS_BUTTON, is_relay
 from homelab_api.drivers import Amt
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init import discovery
 from homelab_autoscaler.cli.init.answers import convert
-from homelab_autoscaler.install.power_method import driver_schema
+from homelab_autoscaler.install.power_method import driver_schema, only_powers_on
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -106,10 +106,17 @@ class DeviceForm:
         self._discover("hostKey", lambda: discovery.host_key(self.values["host"], port))
 
     def _fill_plug(self) -> None:
-        if self.values["kind"] == "homeassistant":
-            self._ask("entity")
-        else:
+        if self.values["kind"] != "homeassistant":
             self._offer("entity", "Number of the relay, if the device has several.")
+            return
+        self._ask("entity", f"Switch, button or script for the {self.operation}, for example switch.rack_1.")
+        if not PLUG_IS_BUTTON.holds(self.values):
+            return
+        self._offer("toggle", "Enter false if it has only one effect. A power button reverses the power state.")
+        if self.values.get("toggle") is not False:
+            self._ask("stateEntity")
+        if self.operation == "shutdown" or (self.method.off == "plug" and not only_powers_on("plug", self.values)):
+            self._ask("offEffect")
 
     def _fill_snmp(self) -> None:
         self._ask("profile")
@@ -216,7 +223,8 @@ class DeviceForm:
             if answer := terminal.ask(question, "" if is_optional else default and str(default)):
                 self.values[name] = convert(self.driver, name, answer)
         elif default is None:
-            scope = self.operation if self.method.on == self.method.off == "ssh" else self.driver
+            has_two_forms = self.operation == "shutdown" or self.driver == "ssh"
+            scope = self.operation if has_two_forms and self.method.on == self.method.off else self.driver
             raise UsageError(
                 f"{self.node.name} needs {scope}.{name}. {description} Add --set {self.node.name}:{scope}.{name}=VALUE."
             )

@@ -147,6 +147,7 @@ def check_shared_device(cluster, operation):
         cluster.annotate(cluster.slot(), {names.ANNOTATION_POWER_DEVICES: None})
 
     trigger = prepare_operation(cluster, operation, slot=redfish_slot_spec("m"))
+    cluster.run(10)  # Otherwise the pause after the startup Job would block the shutdown too.
     expect_uncached_check_to_block(cluster, operation, trigger, copy_device_to_older_slot)
 
 

@@ -158,6 +158,19 @@ VARIANTS = [
     ("plug+ssh", f"{SSH} plug.kind=shelly plug.address=NODE.invalid plug.idleBelowWatts=8", ""),
     ("plug", "plug.kind=tasmota plug.address=NODE.invalid plug.entity=2 plug.cutRunning=true", "plug.password"),
     ("plug", f"{HOME_ASSISTANT} plug.entity=switch.a plug.cutRunning=true", "plug.token"),
+    (
+        "plug",
+        f"{HOME_ASSISTANT} plug.entity=button.a plug.stateEntity=sensor.a plug.offEffect=shutdown",
+        "plug.token",
+    ),
+    (
+        "plug",
+        (
+            f"{HOME_ASSISTANT} plug.toggle=false startup.entity=script.on shutdown.entity=script.off "
+            "shutdown.offEffect=shutdown"
+        ),
+        "plug.token",
+    ),
     ("mqtt+ssh", f"{SSH} mqtt.broker=mqtt://a mqtt.commandTopic=a mqtt.stateTopic=b mqtt.idleBelowWatts=8", ""),
     ("snmp+ssh", f"{SNMP} snmp.outlet=1", "snmp.username snmp.authPassword snmp.privPassword"),
     ("snmp+ssh", f"{SNMP} snmp.outlet=2 snmp.version=v1", "snmp.community"),

@@ -85,6 +85,7 @@ DIFFERENT = [
     (shelly(), shelly(entity="1")),
     (tasmota(), tasmota(entity="2")),
     (hass(), hass(entity="switch.b")),
+    (hass(entity="script.a", stateEntity="sensor.a"), hass(entity="button.a", stateEntity="sensor.b")),
     (mqtt(), mqtt(commandTopic="z2m/b/set")),
     (mqtt(), mqtt(broker="mqtt://other")),
     (mqtt(commandTopic="cmnd/a/POWER1"), mqtt(commandTopic="cmnd/a/POWER11")),
