@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 
 _DEFAULT_USER: Final = "admin"
 """The standard user name of Shelly and Tasmota devices."""
-_WATT_HOURS_PER_UNIT: Final = {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}
 _STATES: Final = {"on": DeviceState.ON, "true": DeviceState.ON, "off": DeviceState.OFF, "false": DeviceState.OFF}
 _SHELLY_FAULTS: Final = ("overpower", "overcurrent", "overvoltage", "undervoltage", "overtemp")
 _SHELLY_GEN1_WITHOUT_METER: Final = ("SHSW-1", "SHSW-L")
@@ -49,13 +48,13 @@ class _RelayStatus(NamedTuple):
     Attributes:
         state: Whether the relay is on.
         watts: The draw of this relay alone, or None.
-        has_meter: Set if there is a meter, even if `watts` is None right now.
+        has_meter: Whether there is a meter, even if `watts` is None right now.
         faults: The protections that have tripped, such as `overpower`.
     """
 
     state: DeviceState
     watts: float | None
-    has_meter: bool = False
+    has_meter: bool
     faults: tuple[str, ...] = ()
 
 
@@ -97,9 +96,9 @@ class _Relay(ABC):
     def watt_hours(self) -> float | None:
         """Return the meter's total in watt-hours, or None without a meter."""
 
+    @abstractmethod
     def auto_off_setting(self) -> str:
         """Return the name of the plug's setting that turns the relay off after a while, or "" if none is active."""
-        return ""
 
     def close(self) -> None:
         """Close the connection."""
@@ -306,7 +305,7 @@ class PlugDriver(Driver):
     def watts(self) -> PowerDraw | None:
         """Return the current power draw."""
         status = self._status()
-        if status.watts is None and not status.has_meter:
+        if not status.has_meter:
             raise NoMeterError("the plug has no power meter for this relay")
         return None if status.watts is None else PowerDraw(status.watts)
 
