@@ -213,7 +213,7 @@ class _DeviceAdapter(HTTPAdapter):
 
 def _record_request(transcript: Transcript, request: requests.PreparedRequest) -> None:
     path, _, query = request.path_url.partition("?")
-    scheme, has_value, _ = request.headers.get("Authorization", "").replace("=", " ").partition(" ")
+    scheme, has_value, _ = str(request.headers.get("Authorization", "")).replace("=", " ").partition(" ")
     fields = {"query": dict(parse_qsl(query)), "login": has_value and scheme}
     transcript.sent(request.method, path, data={name: value for name, value in fields.items() if value} or None)
 
@@ -310,7 +310,7 @@ class DeviceClient:
 
     def exchange(self, request: requests.Request, *, command: bool) -> requests.Response:
         """Send a request whose `url` is a path on the device, and return the response whatever its status is."""
-        path = request.url
+        path = str(request.url)
         request.headers = {**self._headers, **request.headers}
         if self._login:
             request.auth = self._digest or (_AnyDigestAuth if self._weak_digest else _StrongDigestAuth)(*self._login)

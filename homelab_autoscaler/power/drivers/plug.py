@@ -117,6 +117,10 @@ class _Shelly(_Relay):
         if login and settings.kind is PlugKind.SHELLY_GEN1:
             self._http = DeviceClient(settings, context, basic_auth_header(*login))
         else:
+            if login and login[0] != _DEFAULT_USER:  # Digest puts the user name into a header without encoding it.
+                context.parse_secret(
+                    settings.secret_name or "", "username", lambda user: user.encode("latin-1"), "Latin-1 text"
+                )
             self._http = DeviceClient(settings, context, headers={}, login=login)
         self._index = self._relay_index(first=0)
         self._identity: dict[str, Any] | None = None
