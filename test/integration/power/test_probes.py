@@ -94,7 +94,7 @@ def test_key_from_init_can_only_power_off(runner, tmp_path, user):
         (tmp_path / "allowed").write_text(f"{line}\n")
         for command in ("touch /mnt/shell", "ssh other-host systemctl poweroff"):
             assert runner.switch(host, Action.OFF, user=user, command=command) is ExitCode.REJECTED
-            assert "this key can only power off)" in runner.messages[-1]
+            assert "This key can only power off)" in runner.messages[-1]
         assert host.commands() == []
         command = "touch /mnt/shell; set -- systemctl poweroff"
         (tmp_path / "ignores_commands").touch()
