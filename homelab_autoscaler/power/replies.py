@@ -20,7 +20,7 @@ MAX_REPLY_BYTES: Final = 256 * 1024
 _MAX_XML_BYTES: Final = 16 * 1024
 """The XML parser repeats the namespace in each name, so its memory use can be quadratic. Intel AMT sends 3 KiB."""
 _EXPLANATION_FIELDS: Final = (
-    *("MessageId", "Message", "Resolution"),  # Redfish
+    *("MessageId", "MessageID", "Message", "MessageArgs", "Resolution"),  # Redfish. iLO 4 writes "ID".
     *("message", "error", "errors", "detail"),  # Proxmox, Home Assistant, Shelly and RouterOS
     *("Reason", "Text"),  # SOAP
 )
@@ -108,6 +108,8 @@ def explanations(reply: object, depth: int = _MAX_EXPLANATION_DEPTH) -> list[str
     if texts := explanations(details or json_field(reply, "Body", "Fault"), depth - 1):
         return texts
     fields = {name: reply.get(name) for name in _EXPLANATION_FIELDS}
+    if fields["Message"]:  # It contains the arguments. iLO sends only the arguments.
+        del fields["MessageArgs"]
     if isinstance(errors := fields["errors"], dict):  # Proxmox lists them by parameter.
         fields["errors"] = [f"{name}: {text}" for name, text in errors.items()]
     texts = [text for value in fields.values() for text in explanations(value, depth - 1)]
