@@ -163,7 +163,10 @@ class _LimitedHttpsConnection(HTTPSConnection):
     tls_description = ""
 
     def connect(self) -> None:
-        super().connect()
+        try:
+            super().connect()
+        except ConnectionResetError as error:  # Some old devices reject a handshake in this way.
+            raise ssl.SSLEOFError from error
         self.tls_description = describe_tls(self.sock)
 
 

@@ -35,6 +35,7 @@ class ReplyTooLargeError(OSError):
 _ERROR_TEXTS: Final = {
     ReplyTooLargeError: "the reply is too large",
     RemoteDisconnected: "closed connection without response",
+    ssl.SSLEOFError: "the connection was closed",
     TimeoutError: "timed out",
     socket.gaierror: "the name does not resolve",
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import secrets
-import ssl
+import socket
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
@@ -16,6 +16,7 @@ from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.doctor.devices import MAC_ADDRESS
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
+from homelab_autoscaler.power.tls import allow_legacy_tls, unverified_context
 from homelab_autoscaler.provider.template import LABEL_HOSTNAME
 from homelab_autoscaler.runtime import ApiError
 
@@ -58,12 +59,18 @@ def host_key(host: str, port: int) -> str:
 
 def certificate_fingerprint(url: str) -> str:
     """Return the SHA-256 fingerprint of an HTTPS server's certificate. Raises DiscoveryError."""
+    tls = unverified_context()
+    allow_legacy_tls(tls)  # Nothing is sent. The driver's probe then reports whether the slot needs `legacyTls`.
     try:
         parts = urlsplit(url)
-        pem = ssl.get_server_certificate((parts.hostname or "", parts.port or 443), timeout=_TLS_TIMEOUT)
+        with (
+            socket.create_connection((parts.hostname or "", parts.port or 443), _TLS_TIMEOUT) as connection,
+            tls.wrap_socket(connection, server_hostname=parts.hostname) as secured,
+        ):
+            certificate = secured.getpeercert(binary_form=True) or b""
     except (OSError, ValueError) as error:
         raise DiscoveryError(f"this computer cannot connect to {url} ({error}). Check the address") from error
-    return hashlib.sha256(ssl.PEM_cert_to_DER_cert(pem)).hexdigest()
+    return hashlib.sha256(certificate).hexdigest()
 
 
 def lookup_slot(node: CoreNode, wake_on_lan: JsonObject, sender: CoreNode | None = None) -> JsonObject:

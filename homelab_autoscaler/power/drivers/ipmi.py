@@ -6,7 +6,9 @@ second. See the IPMI 2.0 specification, sections 13 (sessions) and 28 (chassis).
 
 from __future__ import annotations
 
+import math
 import struct
+import time
 from typing import Any, Final, cast
 
 from pyghmi.exceptions import PyghmiException
@@ -23,6 +25,7 @@ from homelab_autoscaler.power.driver import (
     DriverContext,
     NotSupportedError,
     PowerError,
+    UnavailableError,
     UnconfirmedError,
 )
 
@@ -33,13 +36,21 @@ _CHASSIS_CONTROL: Final = 2
 _POWER_DOWN, _POWER_UP, _SOFT_SHUTDOWN = 0, 1, 5  # The argument of _CHASSIS_CONTROL.
 
 # Completion codes in the BMC's response.
-_BUSY_CODES: Final = frozenset({0xC0, 0xC3, 0xCE})  # Busy, timed out, could not respond.
+_BUSY_CODES: Final = frozenset({0xC0, 0xD0, 0xD1, 0xD2, 0xD3, 0xD5})  # Busy, updating, starting, or not in this state.
+_UNCLEAR_CODES: Final = frozenset({0xC3, 0xCE, 0xCF})  # Timed out, could not respond, duplicate request.
+_UNSPECIFIED_ERROR: Final = 0xFF
 _UNSUPPORTED_CODES: Final = frozenset({0xC1, 0xCC})  # Invalid command, invalid data field.
 _INSUFFICIENT_PRIVILEGE: Final = 0xD4
 
 # Parts of pyghmi's error messages for a failed login. "Kg" is the BMC's optional second key.
 _LOGIN_ERROR_TEXTS: Final = ("incorrect password", "unauthorized", "invalid role", "username", "wrong kg")
 _NO_FREE_SESSION_TEXT: Final = "insufficient resources"
+_BUSY_TEXTS: Final = ("busy", "in progress", "update mode")
+
+_MIN_RESEND_AFTER, _MAX_RESEND_AFTER = 2.0, 30.0
+"""Seconds before a request is sent again. A slow BMC executes every copy, and pyghmi gives up after about 40."""
+_LOGIN_PAUSES: Final = (0.0, 0.0, 4.0)
+"""Extra seconds for each step of a login, by attempt. Fast attempts suit packet loss, and slow ones a slow BMC."""
 
 
 class IpmiDriver(Driver):
@@ -53,6 +64,8 @@ class IpmiDriver(Driver):
         # Pass the credentials as bytes. With str, pyghmi keeps a closed session in its cache and reuses it.
         self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
         self._client: Any = None  # pyghmi has no type hints.
+        self._fastest_reply = math.inf
+        self._login_timeouts = 0
 
     def read(self) -> DeviceState:
         """Return the chassis power state."""
@@ -82,49 +95,91 @@ class IpmiDriver(Driver):
     def _ensure_client(self) -> Any:
         """Log in if necessary. pyghmi offers cipher suite 17, and then suite 3 if the BMC rejects 17."""
         if self._client is None:
-            user, password = self._login
+            self.context.transcript.sent("IPMI 2.0 login")
             try:
-                self._client = Command(self._settings.address, user, password, self._settings.port)
+                failure = self._log_in()
             except (PyghmiException, OSError) as error:
-                # pyghmi reports a timeout as an error with the argument None.
-                detail = "" if error.args == (None,) else str(error)
-                raise self._session_error(detail) from None
+                failure = str(error)
             except (TypeError, IndexError, struct.error):
                 # pyghmi raises TypeError before it starts an IPMI 1.5 login, and the others for a short packet.
                 raise CredentialsError(
                     f"the BMC at {self._settings.address} offers no valid IPMI 2.0 login. Enable RMCP+ in the BMC"
                 ) from None
+            if failure:
+                self.context.transcript.received("login failed:", failure)
+                raise self._session_error(failure)
         return self._client
+
+    def _log_in(self) -> str:
+        """Set `_client`, or return pyghmi's reason for the failure.
+
+        pyghmi starts again if a reply takes more than about a second, and has no setting for this. But it notices that
+        only in `wait_for_rsp`, after it has handled the replies. A pause between these calls gives the BMC more time.
+        """
+        results: list[dict[str, Any]] = []
+        client = Command(
+            self._settings.address, *self._login, self._settings.port, lambda result, _: results.append(result)
+        )
+        deadline = time.monotonic() + self.context.request_timeout()
+        while not results and not client.ipmi_session.broken and time.monotonic() < deadline:
+            self.context.raise_if_stopped()
+            time.sleep(_LOGIN_PAUSES[self._login_timeouts % len(_LOGIN_PAUSES)])
+            Command.wait_for_rsp(1)
+        if results and "error" not in results[0]:
+            self._client = client
+            return ""
+        failure = str(results[0]["error"]) if results else "timeout"
+        if failure in {"timeout", "Session failed to initialize"}:
+            self._login_timeouts += 1
+            return "timeout"
+        return failure
 
     def _session_error(self, detail: str) -> PowerError:
         bmc = f"the BMC at {self._settings.address}"
         if _NO_FREE_SESSION_TEXT in detail.lower():
-            return BusyError(f"{bmc} has no free session")
+            return BusyError(f"{bmc} has no free session. Close other IPMI sessions, or restart the BMC")
+        if any(word in detail.lower() for word in _BUSY_TEXTS):
+            return BusyError(f"{bmc} is busy ({detail})")
         if any(word in detail.lower() for word in _LOGIN_ERROR_TEXTS):
             return CredentialsError(f"{bmc} rejected the login ({detail}). Check the Secret and the user's role")
         return ConnectError(
-            f"{bmc} does not respond on UDP port {self._settings.port} ({detail or 'timeout'}). Check address, and "
-            "that IPMI over LAN is enabled"
+            f"{bmc} does not respond on UDP port {self._settings.port} ({detail}). Check address, and that IPMI over "
+            "LAN is enabled"
         )
 
     def _send(self, command: int, data: list[int]) -> dict[str, Any]:
         client = self._ensure_client()
+        is_read = command == _GET_CHASSIS_STATUS
+        expected = max(_MIN_RESEND_AFTER, 3 * self._fastest_reply) if is_read else math.inf
+        # A lost packet must leave time for further attempts.
+        timeout = min(expected, _MAX_RESEND_AFTER, self.context.request_timeout() / 3)
+        self.context.raise_if_stopped()
+        self.context.transcript.sent("Get Chassis Status" if is_read else "Chassis Control", data=data or None)
+        sent_at = time.monotonic()
         try:
-            response = cast("dict[str, Any]", client.raw_command(netfn=_NETFN_CHASSIS, command=command, data=data))
+            response = cast("dict[str, Any]", client.raw_command(_NETFN_CHASSIS, command, data=data, timeout=timeout))
         except (PyghmiException, OSError) as error:
             response = {"error": str(error), "code": 0xFFFF}  # What pyghmi itself returns for a timeout.
         code, detail = int(response.get("code", 0)), response.get("error")
+        received = [f"{byte:#04x}" for byte in response.get("data", ())]
+        self.context.transcript.received("completion code", f"{code:#04x}", detail or "", data={"value": received})
         if not code and not detail:
+            self._fastest_reply = min(self._fastest_reply, time.monotonic() - sent_at)
             return response
-        if code in _UNSUPPORTED_CODES:
-            raise NotSupportedError(f"the BMC does not support this command ({detail})")
-        if code in _BUSY_CODES:
-            raise BusyError(f"the BMC is busy ({detail})")
-        if code == _INSUFFICIENT_PRIVILEGE:
-            raise CredentialsError(f"the BMC user may not control power ({detail}). Give it the Operator role")
         if code > 0xFF:  # Completion codes are one byte, so this is not a response from the BMC.
             self._client = None  # The next request logs in again.
             # A power command may have arrived even though its response did not.
-            error_class = UnconfirmedError if command == _CHASSIS_CONTROL else ConnectError
+            error_class = ConnectError if is_read else UnconfirmedError
             raise error_class(f"the BMC at {self._settings.address} stopped responding ({detail})")
-        raise CommandRejectedError(f"the BMC rejected the command ({detail or hex(code)})")
+        raise _completion_error(code, detail or hex(code), is_read=is_read)
+
+
+def _completion_error(code: int, detail: str, *, is_read: bool) -> PowerError:
+    if code in _UNSUPPORTED_CODES:
+        return NotSupportedError(f"the BMC does not support this command ({detail})")
+    if code == _INSUFFICIENT_PRIVILEGE:
+        return CredentialsError(f"the BMC user may not control power ({detail}). Give it the Operator role")
+    if code in _BUSY_CODES | _UNCLEAR_CODES or (is_read and code == _UNSPECIFIED_ERROR):
+        error_class = UnavailableError if code in _UNCLEAR_CODES and not is_read else BusyError
+        return error_class(f"the BMC is busy ({detail}). Increase timeoutSeconds, or restart the BMC")
+    return CommandRejectedError(f"the BMC rejected the command ({detail})")

@@ -50,7 +50,8 @@ _POWER_ON_TYPES: Final = ("On", "ForceOn", _PUSH_BUTTON)
 _SHUTDOWN_TYPES: Final = ("GracefulShutdown", _PUSH_BUTTON)
 _FORCE_OFF_TYPES: Final = ("ForceOff",)
 _TEMPORARY_ERROR: Final = re.compile(
-    r"ServiceTemporarilyUnavailable|ServiceShuttingDown|ServiceInUnknownState|ResourceInUse|SessionLimitExceeded"  # DMTF
+    r"ServiceTemporarilyUnavailable|ServiceShuttingDown|ServiceInUnknownState"  # The DMTF Base registry
+    r"|ResourceInUse|SessionLimitExceeded"
     r"|InvalidOperationForSystemState|DuringSystemPOST|NotReady|InProgress"  # iLO
     r"|SWC0700|SYS518|RAC0508"  # iDRAC
     r"|not ready|temporarily|(retry|try again) (after|later)",
@@ -169,16 +170,20 @@ class RedfishDriver(Driver):
                     raise
             else:
                 return
-        raise NotSupportedError(
-            f"the BMC does not support {' or '.join(reset_types)}. Use another driver, or see hardIfNoSoft"
-        )
+        raise NotSupportedError(f"the BMC does not support {' or '.join(reset_types)}. Use another driver")
 
     def _allowed_reset_types(self, action: object) -> list[object]:
         """Return the reset types that the BMC lists for the action. Some BMCs list none."""
         allowed = json_list(action, "ResetType@Redfish.AllowableValues")
         if allowed or not (info_path := json_text(action, "@Redfish.ActionInfo")):
             return allowed
-        for entry in json_list(self._get(info_path), "Parameters"):
+        try:
+            info = self._get(info_path)
+        except BusyError:
+            raise
+        except CommandRejectedError:
+            return []
+        for entry in json_list(info, "Parameters"):
             if json_text(entry, "Name") == "ResetType":
                 return json_list(entry, "AllowableValues")
         return []

@@ -85,7 +85,7 @@ def test_shutdown_never_removes_power_from_a_sleeping_machine(runner, pc, state,
     assert pc.requested == []
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("value", "code", "is_repeated"),
     [
@@ -96,7 +96,7 @@ def test_shutdown_never_removes_power_from_a_sleeping_machine(runner, pc, state,
     ],
 )
 def test_return_value_decides_whether_the_command_is_repeated(runner, pc, value, code, is_repeated):
-    pc.return_values = [value] * 100
+    pc.return_values = [value] * 1000
     assert runner.switch(pc, Action.ON) is code, runner.messages
     assert (len(pc.requested) > 1) is is_repeated
 

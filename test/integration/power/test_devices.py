@@ -29,7 +29,7 @@ def test_redfish_without_graceful_shutdown_forces_off_only_if_allowed(runner, tm
         bmc.resets = ("On", "ForceOff")
         bmc.machine.on = True
         assert runner.switch(bmc, Action.OFF) is ExitCode.REJECTED
-        assert "does not support GracefulShutdown, only On, ForceOff" in runner.messages[-1]
+        assert "does not support GracefulShutdown or PushPowerButton" in runner.messages[-1]
         assert bmc.commands() == []
         assert runner.switch(bmc, Action.OFF, hardIfNoSoft=True) is ExitCode.DONE
         assert bmc.commands() == ["off"]

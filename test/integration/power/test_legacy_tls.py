@@ -1,7 +1,10 @@
 """HTTPS devices with outdated TLS, played by nginx and by the test server of GnuTLS."""
 
 import hashlib
+import socket
+import socketserver
 import ssl
+import struct
 import subprocess
 from types import SimpleNamespace
 
@@ -10,8 +13,10 @@ from devices.amt import Amt
 from devices.home_assistant import HomeAssistant
 from devices.http import Redfish
 from devices.process import ServerProcess, tcp_ready
+from devices.scripted import serving
 from driver_pages import PageCommand
 
+from homelab_autoscaler.cli.init.discovery import certificate_fingerprint
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import Action
 from kube_sandbox.net import free_port
@@ -140,8 +145,24 @@ def test_server_without_secure_renegotiation_needs_the_opt_in(runner, certificat
         server.stop()
 
 
-def test_documented_commands_print_the_fingerprint(nginx, certificates):
+@pytest.mark.parametrize("linger", [0, 1], ids=["closed", "reset"])
+def test_device_that_disconnects_during_the_handshake_is_retried(runner, tmp_path, linger):
+    attempts = []
+
+    def disconnect(connection, _client):
+        attempts.append(connection.recv(4096))
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", linger, 0))
+        connection.close()
+
+    with serving(socketserver.TCPServer, disconnect) as port:
+        code = runner.switch(Redfish(tmp_path), Action.ON, address=f"https://127.0.0.1:{port}", insecureSkipVerify=True)
+    assert (code, len(attempts) > 2) == (ExitCode.CONNECTION, True)
+    assert_names_the_setting(runner.messages[-1])
+
+
+def test_init_and_the_documented_commands_find_the_fingerprint(nginx, certificates):
     expected = trust(certificates, "strong", "certificateSha256").settings["certificateSha256"]
+    assert certificate_fingerprint(f"https://127.0.0.1:{nginx['tls-1.0']}") == expected
     for command, example, server in (
         (PageCommand("redfish.md", "openssl s_client -connect"), "10.0.0.21:443", "current"),
         (PageCommand("redfish.md", "openssl s_client -cipher"), "10.0.0.21:443", "tls-1.0"),

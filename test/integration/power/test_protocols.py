@@ -98,10 +98,10 @@ ALL_READINGS = "read watts watt_hours"
         (("redfish", {"system": "1"}), system("PoweringOn"), "read", ["powering on"]),
         (("redfish", {"system": "2"}), system(), "read", 'SettingError: no system "2"'),
         (BMC, {"": "text"}, "read", "SettingError: no Redfish service was found"),
-        (BMC, {"": {}}, "read", "SettingError: 0 systems. Set system to one of the IDs"),
+        (BMC, {"": {}}, "read", "BusyError: lists no systems"),
         (BMC, system(target="http://127.0.0.2/"), "force_off", "CommandRejectedError: refers to another host"),
-        (BMC, {**system(), "/1/": {}}, "force_off", "NotSupportedError: does not support power control"),
-        (BMC, button_only("PoweringOff"), "power_off", "BusyError: power state is changing"),
+        (BMC, {**system(), "/1/": {}}, "force_off", "CommandRejectedError: offers no power control"),
+        (BMC, button_only("PoweringOff"), "power_off", "BusyError: button was not pressed"),
         (HOME_ASSISTANT, sensor("0.5", "kW"), ALL_READINGS, ["on", 500, None]),
         (HOME_ASSISTANT, sensor("none", "kW"), "watts", [None]),
         (HOME_ASSISTANT, sensor("3", "Wh"), "watt_hours", [3]),
@@ -301,8 +301,12 @@ def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, reject
         (0, 0x22, "read power_on", ["off", None], [(0, 1), (0, 2, 1)]),
         *((code, 0, "read", "NotSupportedError: ", [(0, 1)]) for code in (0xC1, 0xCC)),
         *((code, 0, "read", "BusyError: ", [(0, 1)]) for code in (0xC0, 0xC3, 0xCE)),
+        (0xFF, 0, "read", "BusyError: ", [(0, 1)]),  # https://github.com/openbmc/openbmc/issues/1810
+        (0xD5, 0, "power_on", "BusyError: ", [(0, 2, 1)]),  # https://github.com/bmc-toolbox/bmclib/issues/382
+        (0xD2, 0, "power_on", "BusyError: initialization", [(0, 2, 1)]),
+        (0xC3, 0, "power_on", "UnavailableError: ", [(0, 2, 1)]),
         (0xD4, 0, "read", "CredentialsError: Operator role", [(0, 1)]),
-        (0xFF, 0, "read", "CommandRejectedError: (Unspecified)", [(0, 1)]),
+        (0xFF, 0, "power_on", "CommandRejectedError: (Unspecified)", [(0, 2, 1)]),
     ],
 )
 def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, power, methods, expected, requests):

@@ -1,10 +1,14 @@
 """The Redfish driver against the sushy-tools emulator, with TLS, authentication and delayed power changes."""
 
 import hashlib
+import json
+import shlex
 import ssl
 
 import pytest
 from devices.sushy import SushyBmc
+from driver_pages import PageCommand, PageSlot, run_shell
+from installed.cluster import kubectl
 
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import ExitCode
@@ -19,9 +23,9 @@ def bmc(tmp_path):
 
 @pytest.mark.slow
 def test_slow_bmc_is_polled_until_the_machine_is_on(runner, bmc):
-    trusted = {**bmc.secrets, "ca.crt": bmc.authority}
+    bmc.secrets["ca.crt"] = bmc.authority
     runner.clock = run.JobClock()
-    assert runner.switch(bmc, Action.ON, trusted) is ExitCode.DONE, runner.messages
+    assert PageSlot("redfish.md", "rack-1").run(runner, Action.ON, bmc) is ExitCode.DONE, runner.messages
     assert "powered on" in runner.messages[-1]
 
 
@@ -40,3 +44,23 @@ def test_certificate_is_verified_by_ca_or_fingerprint_unless_disabled(runner, bm
     assert runner.switch(bmc, Action.OFF, wrong, **pinned) is ExitCode.CREDENTIALS
     assert runner.switch(bmc, Action.OFF, **pinned, system="rack-9") is ExitCode.SETTING
     assert 'no system "rack-9". Set system to one of the IDs' in runner.messages[-1]
+
+
+@pytest.mark.partners
+def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(runner, bmc, control_plane):
+    bmc_address = f"127.0.0.1:{bmc.port}"
+    printed = PageCommand("redfish.md", "openssl s_client -connect").run({"10.0.0.21:443": bmc_address})
+    pin = printed.strip().partition("=")[2].replace(":", "")
+    slot = PageSlot("redfish.md", "rack-1")
+    replace = {"10.0.0.21": bmc_address, slot.manifest["spec"]["power"]["redfish"]["certificateSha256"]: pin}
+    code = slot.run(runner, Action.QUERY, replace=replace, secrets={"bmc-rack-1": bmc.secrets})
+    assert code is ExitCode.DONE, runner.messages
+    # No container runs here. kubectl generates the pod, and the local curl runs with the pod's arguments.
+    line = PageCommand("redfish.md", "kubectl").text
+    pod = kubectl(
+        *shlex.split(line.replace("--rm -it", "--dry-run=client -o json"))[1:],
+        kubeconfig=str(control_plane.kubeconfig),
+    ).stdout
+    (container,) = json.loads(pod)["spec"]["containers"]
+    replacements = {"10.0.0.21": bmc_address, "autoscaler": f"admin:{bmc.secrets['password']}"}
+    assert "Members" in run_shell(shlex.join(["curl", *container["args"]]), replacements)
