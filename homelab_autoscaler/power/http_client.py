@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import base64
 import http.client
 import io
-import re
 import socket
 import ssl
 import time
@@ -17,7 +15,6 @@ from urllib.parse import parse_qsl
 import requests
 import urllib3
 from requests.adapters import HTTPAdapter
-from requests.auth import HTTPDigestAuth
 from requests.utils import parse_dict_header
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, MaxRetryError, NewConnectionError
@@ -31,6 +28,13 @@ from homelab_autoscaler.power.driver import (
     PowerError,
     UnavailableError,
     UnconfirmedError,
+)
+from homelab_autoscaler.power.http_login import (
+    AnyDigestAuth,
+    StrongDigestAuth,
+    WeakLoginError,
+    has_stale_nonce,
+    is_strong_digest,
 )
 from homelab_autoscaler.power.replies import (
     MAX_REPLY_BYTES,
@@ -61,53 +65,6 @@ _REDIRECT_STATUSES: Final = frozenset(
 _BUSY_STATUSES: Final = frozenset({HTTPStatus.CONFLICT, HTTPStatus.LOCKED, HTTPStatus.TOO_MANY_REQUESTS})
 _UNAVAILABLE_STATUSES: Final = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.SERVICE_UNAVAILABLE})
 _RECORDED_HEADERS: Final = ("Server", "Content-Type", "Content-Encoding", "Location", "Retry-After", "Allow")
-_STALE_NONCE: Final = re.compile(r'\bstale="?true', re.IGNORECASE)
-
-
-class WeakLoginError(CredentialsError):
-    """The device asked for a login that would expose the password."""
-
-
-def basic_auth_header(user: str, password: str) -> dict[str, str]:
-    """Return the Authorization header for Basic authentication."""
-    encoded = base64.b64encode(f"{user}:{password}".encode()).decode()
-    return {"Authorization": f"Basic {encoded}"}
-
-
-def is_strong_digest(challenge: str) -> bool:
-    """Return whether a WWW-Authenticate header asks for Digest with SHA-256 and a nonce from the client (RFC 7616)."""
-    scheme, _, parameters = challenge.partition(" ")
-    fields = parse_dict_header(parameters)
-    return (
-        scheme.lower() == "digest"
-        and all(fields.get(name) for name in ("realm", "nonce"))
-        and (fields.get("algorithm") or "").upper() == "SHA-256"
-        and "auth" in (fields.get("qop") or "").split(",")
-    )
-
-
-class _AnyDigestAuth(HTTPDigestAuth):
-    """Also answers the challenges of Intel AMT, whose lists may have spaces instead of commas, or both.
-
-    See https://github.com/device-management-toolkit/rps/issues/779.
-    """
-
-    def handle_401(self, r: requests.Response, **kwargs: Any) -> requests.Response:
-        challenge = re.sub(r'"\s+(?=\w+=)', '", ', r.headers.get("WWW-Authenticate", ""))
-        fields = parse_dict_header(re.sub("(?i)digest ", "", challenge, count=1))
-        if r.status_code != HTTPStatus.UNAUTHORIZED or not fields.get("nonce") or "realm" not in fields:
-            return r
-        if "auth" in re.split(r"[,\s]", fields.get("qop") or ""):
-            challenge = challenge.replace(f'"{fields["qop"]}"', '"auth"')
-        r.headers["WWW-Authenticate"] = challenge
-        return super().handle_401(r, **kwargs)
-
-
-class _StrongDigestAuth(HTTPDigestAuth):
-    """Ignores weaker challenges, which an attacker on the network could send in place of the device's."""
-
-    def handle_401(self, r: requests.Response, **kwargs: Any) -> requests.Response:
-        return super().handle_401(r, **kwargs) if is_strong_digest(r.headers.get("WWW-Authenticate", "")) else r
 
 
 class _LimitedReader(io.RawIOBase):
@@ -316,7 +273,7 @@ class DeviceClient:
         path = str(request.url)
         request.headers = {**self._headers, **request.headers}
         if self._login:
-            request.auth = self._digest or (_AnyDigestAuth if self._weak_digest else _StrongDigestAuth)(*self._login)
+            request.auth = self._digest or (AnyDigestAuth if self._weak_digest else StrongDigestAuth)(*self._login)
         response = self._send(request, path, command=command)
         # A Shelly has room for only 32 nonces, so reuse one while it works. It answers an evicted nonce with 429.
         self._digest = request.auth if response.ok else None
@@ -324,7 +281,7 @@ class DeviceClient:
             challenge = response.headers.get("WWW-Authenticate", "")
             if not self._weak_digest and not is_strong_digest(challenge):
                 raise WeakLoginError(f"{self._address} asks for a weaker login than Digest with SHA-256")
-            if _STALE_NONCE.search(challenge):
+            if has_stale_nonce(challenge):
                 raise BusyError(f"the Digest nonce of {self._address} expired before it was used")
         # Only a redirect within this device leaves a path that starts with a slash.
         location = response.headers.get("Location", "").removeprefix(self._address)

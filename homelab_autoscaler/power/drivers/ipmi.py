@@ -47,9 +47,12 @@ _LOGIN_ERROR_TEXTS: Final = ("incorrect password", "unauthorized", "invalid role
 _NO_FREE_SESSION_TEXT: Final = "insufficient resources"
 _BUSY_TEXTS: Final = ("busy", "in progress", "update mode")
 
-_MIN_RESEND_AFTER, _MAX_RESEND_AFTER = 2.0, 30.0
-"""Seconds before a request is sent again. A slow BMC executes every copy, and pyghmi gives up after about 40."""
-_LOGIN_PAUSES: Final = (0.0, 0.0, 4.0)
+# Seconds before pyghmi sends a request again. A slow BMC executes every copy. But a long wait is no default, because
+# pyghmi can overlook a very fast reply until the wait has ended.
+_FIRST_RESEND_AFTER: Final = 3.0
+_COMMAND_RESEND_AFTER: Final = 10.0
+_MAX_RESEND_AFTER: Final = 27.0  # Some BMCs close a session after 30 idle seconds.
+_LOGIN_PAUSES: Final = (0.0, 0.0, 0.0, 4.0)
 """Extra seconds for each step of a login, by attempt. Fast attempts suit packet loss, and slow ones a slow BMC."""
 
 
@@ -65,11 +68,13 @@ class IpmiDriver(Driver):
         self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
         self._client: Any = None  # pyghmi has no type hints.
         self._fastest_reply = math.inf
+        self._resend_after = _FIRST_RESEND_AFTER
         self._login_timeouts = 0
+        self._has_logged_in = False
 
     def read(self) -> DeviceState:
         """Return the chassis power state."""
-        response = self._send(_GET_CHASSIS_STATUS, data=[])
+        response = self._chassis_status()
         if not response["data"]:
             return DeviceState.UNKNOWN
         power_is_on = response["data"][0] & 1  # Bit 0 of the first byte.
@@ -91,6 +96,17 @@ class IpmiDriver(Driver):
         """Log out, because a BMC supports only a few sessions."""
         if self._client is not None:
             self._client.ipmi_session.logout()
+
+    def _chassis_status(self) -> dict[str, Any]:
+        """Request the status. pyghmi gives up too soon for a slow BMC, so try again if the BMC has responded before."""
+        deadline = self.context.clock.monotonic() + self.context.request_timeout()
+        while True:
+            try:
+                return self._send(_GET_CHASSIS_STATUS, data=[])
+            except ConnectError:
+                if not self._has_logged_in or self.context.clock.monotonic() >= deadline:
+                    raise
+            self.context.clock.wait(1)
 
     def _ensure_client(self) -> Any:
         """Log in if necessary. pyghmi offers cipher suite 17, and then suite 3 if the BMC rejects 17."""
@@ -126,7 +142,7 @@ class IpmiDriver(Driver):
             time.sleep(_LOGIN_PAUSES[self._login_timeouts % len(_LOGIN_PAUSES)])
             Command.wait_for_rsp(1)
         if results and "error" not in results[0]:
-            self._client = client
+            self._client, self._has_logged_in = client, True
             return ""
         failure = str(results[0]["error"]) if results else "timeout"
         if failure in {"timeout", "Session failed to initialize"}:
@@ -150,9 +166,8 @@ class IpmiDriver(Driver):
     def _send(self, command: int, data: list[int]) -> dict[str, Any]:
         client = self._ensure_client()
         is_read = command == _GET_CHASSIS_STATUS
-        expected = max(_MIN_RESEND_AFTER, 3 * self._fastest_reply) if is_read else math.inf
-        # A lost packet must leave time for further attempts.
-        timeout = min(expected, _MAX_RESEND_AFTER, self.context.request_timeout() / 3)
+        timeout = self._resend_after if is_read else max(self._resend_after, _COMMAND_RESEND_AFTER)
+        timeout = min(timeout, self.context.request_timeout() / 3)  # A lost packet must leave time for more attempts.
         self.context.raise_if_stopped()
         self.context.transcript.sent("Get Chassis Status" if is_read else "Chassis Control", data=data or None)
         sent_at = time.monotonic()
@@ -165,9 +180,11 @@ class IpmiDriver(Driver):
         self.context.transcript.received("completion code", f"{code:#04x}", detail or "", data={"value": received})
         if not code and not detail:
             self._fastest_reply = min(self._fastest_reply, time.monotonic() - sent_at)
+            self._resend_after = min(1 + 2 * self._fastest_reply, _MAX_RESEND_AFTER)
             return response
         if code > 0xFF:  # Completion codes are one byte, so this is not a response from the BMC.
             self._client = None  # The next request logs in again.
+            self._resend_after = _MAX_RESEND_AFTER
             # A power command may have arrived even though its response did not.
             error_class = ConnectError if is_read else UnconfirmedError
             raise error_class(f"the BMC at {self._settings.address} stopped responding ({detail})")

@@ -28,7 +28,8 @@ from homelab_autoscaler.power.driver import (
     NotSupportedError,
     SettingError,
 )
-from homelab_autoscaler.power.http_client import DeviceClient, basic_auth_header, parse_response
+from homelab_autoscaler.power.http_client import DeviceClient, parse_response
+from homelab_autoscaler.power.http_login import basic_auth_header
 from homelab_autoscaler.power.replies import decode_json, explanations, json_field, json_list, json_text
 
 if TYPE_CHECKING:

@@ -5,6 +5,7 @@ import hmac
 import json
 import socketserver
 import threading
+import time
 
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
@@ -72,6 +73,7 @@ def ipmi_bmc(requests, code=0, power=0, login=0, *, has_version_2=True, trailer=
         return b"".join(bytes([*part, -sum(part) % 256]) for part in parts)
 
     def respond(packet):
+        time.sleep(0.005)  # pyghmi overlooks a reply that arrives before it starts to wait.
         if packet[4] == 0:  # Get Channel Authentication Capabilities precedes the session.
             return bytes(9) + b"\x10" + answer(packet[14:])
         kind, body = packet[5], packet[16 : 16 + packet[14]]
