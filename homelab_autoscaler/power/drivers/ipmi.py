@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import struct
 import time
+from contextlib import suppress
 from typing import Any, Final, cast
 
 from pyghmi.exceptions import PyghmiException
@@ -46,6 +47,8 @@ _INSUFFICIENT_PRIVILEGE: Final = 0xD4
 _LOGIN_ERROR_TEXTS: Final = ("incorrect password", "unauthorized", "invalid role", "username", "wrong kg")
 _NO_FREE_SESSION_TEXT: Final = "insufficient resources"
 _BUSY_TEXTS: Final = ("busy", "in progress", "update mode")
+_PACKET_ERRORS: Final = (TypeError, IndexError, struct.error)
+"""What pyghmi raises for an unexpected or short packet, and before it starts an IPMI 1.5 login."""
 
 # Seconds before pyghmi sends a request again. A slow BMC executes every copy. But a long wait is no default, because
 # pyghmi can overlook a very fast reply until the wait has ended.
@@ -116,8 +119,7 @@ class IpmiDriver(Driver):
                 failure = self._log_in()
             except (PyghmiException, OSError) as error:
                 failure = str(error)
-            except (TypeError, IndexError, struct.error):
-                # pyghmi raises TypeError before it starts an IPMI 1.5 login, and the others for a short packet.
+            except _PACKET_ERRORS:
                 raise CredentialsError(
                     f"the BMC at {self._settings.address} offers no valid IPMI 2.0 login. Enable RMCP+ in the BMC"
                 ) from None
@@ -140,7 +142,8 @@ class IpmiDriver(Driver):
         while not results and not client.ipmi_session.broken and time.monotonic() < deadline:
             self.context.raise_if_stopped()
             time.sleep(_LOGIN_PAUSES[self._login_timeouts % len(_LOGIN_PAUSES)])
-            Command.wait_for_rsp(1)
+            with suppress(*(_PACKET_ERRORS if self._login_timeouts else ())):  # A late reply to an earlier attempt.
+                Command.wait_for_rsp(1)
         if results and "error" not in results[0]:
             self._client, self._has_logged_in = client, True
             return ""
