@@ -5,7 +5,6 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from xml.etree import ElementTree as ET
 
 import pytest
-from devices.base import Outlet
 from devices.http import PASSWORD
 from devices.http_apis import EspHomeButton, EspHomePlug, MikroTik, Nginx, SleepOnLan, TuringPi
 from devices.scripted import ScriptedServer
@@ -230,7 +229,7 @@ def test_probe_prefers_http_to_a_plug_only_if_it_reports_the_machine_itself(http
 )
 def test_relay_recipe_powers_on_and_removes_power_after_the_shutdown(runner, tmp_path, slot, kind):
     with kind(tmp_path) as relay, SshMachine(tmp_path) as host:
-        relay.machine = Outlet(load=host.machine)
+        relay.machine.load = host.machine
         assert slot.run(runner, Action.ON, relay, host) is ExitCode.DONE, runner.messages
         assert slot.run(runner, Action.QUERY, relay, host) is ExitCode.DONE, runner.messages
         assert slot.run(runner, Action.OFF, relay, host) is ExitCode.DONE, runner.messages

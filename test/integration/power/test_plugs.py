@@ -4,7 +4,6 @@ import json
 import re
 
 import pytest
-from devices.base import Outlet
 from devices.http import PASSWORD, Shelly, ShellyGen1, Tasmota
 from devices.scripted import ScriptedServer
 from devices.ssh import SshMachine
@@ -200,7 +199,7 @@ def test_documented_slot_powers_on_and_removes_power_after_the_shutdown(runner, 
     slot = PageSlot("plug.md", "desk-1")
     with Shelly(tmp_path) as plug, SshMachine(tmp_path) as host:
         plug.challenge = lambda *_: None  # The example has no password.
-        plug.machine = Outlet(load=host.machine)
+        plug.machine.load = host.machine
         for action in (Action.ON, Action.QUERY, Action.OFF):
             assert slot.run(runner, action, plug, host) is ExitCode.DONE, runner.messages
     assert (plug.commands(), host.commands()) == (["on", "off"], ["off"])

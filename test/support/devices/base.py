@@ -91,18 +91,6 @@ class DeviceMachine:
         return 60.0 if self.on and self.load.on else 0.0
 
 
-class Outlet(DeviceMachine):
-    """An outlet whose meter shows whether another device's machine, the `load`, is running."""
-
-    def __init__(self, load, *, on=False):
-        super().__init__(on=on)
-        self._load = load
-
-    @property
-    def watts(self):
-        return max(self._load.watts, 1.0) if self.on else 0.0
-
-
 class FileBackedMachine(DeviceMachine):
     """A machine whose state is kept in files, for a server that runs a shell script for each command."""
 
