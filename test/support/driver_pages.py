@@ -64,8 +64,9 @@ class PageCommand:
 
     @property
     def text(self):
-        (command,) = (command for command in shell_commands(self.page) if command.startswith(self.start))
-        return command
+        commands = [command for command in shell_commands(self.page) if command.startswith(self.start)]
+        assert len(commands) == 1, f"{len(commands)} commands in {self.page} start with {self.start!r}"
+        return commands[0]
 
     def run(self, replacements=None):
         """Run the command with its example values replaced, and return its output."""

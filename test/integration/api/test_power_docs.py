@@ -73,7 +73,6 @@ def examples_in_tests():
     return [classes[name](page, key) for name, page, _, key in call.findall(tests)]
 
 
-@pytest.mark.xfail(reason="not every example has a test yet", strict=False)
 @pytest.mark.requirement("CHANGE-15")
 @pytest.mark.parametrize("page", DRIVER_PAGES)
 def test_every_example_on_a_driver_page_is_run_by_a_test(examples_in_tests, page):
