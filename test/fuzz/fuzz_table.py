@@ -108,7 +108,11 @@ AMT = (
     "</RequestPowerStateChange_OUTPUT></Body></Envelope>"
 )
 AMT_LOGIN = 'HTTP/1.0 401 No\r\nWWW-Authenticate: Digest realm="a" nonce="b",stale="false",qop="auth-int, auth"\r\n\r\n'
-PROXMOX = '{"data":{"status":"stopped"}}|{"data":"UPID:a"}|{"data":{"status":"stopped","exitstatus":"OK"}}'
+PROXMOX = (
+    '{"data":[{"vmid":100,"node":"pve","type":"lxc"}]}|{"data":{"status":"stopped","lock":"suspended"}}|'
+    '{"data":"UPID:a"}|{"data":{"status":"stopped","exitstatus":"OK"}}|'
+    '{"data":{"status":"running","qmpstatus":"paused","ha":{"managed":1,"state":"started"}}}'
+)
 
 
 def as_json(*values):
@@ -214,7 +218,7 @@ TARGETS = (
     http_target("http", HttpDriver, [*as_json(HTTP_REPLY), f"{DIGEST}|{json.dumps(HTTP_REPLY)}"], **HTTP_SETTINGS),
     http_target("redfish", RedfishDriver, [*as_json(REDFISH), f"{REDIRECT}|{json.dumps(REDFISH)}"]),
     http_target("amt", AmtDriver, [f"{AMT_LOGIN}|{AMT}", f'<?xml version="1.0" encoding="utf-8"?>{AMT}']),
-    http_target("proxmox", ProxmoxDriver, [PROXMOX], node="pve", vmid=100),
+    http_target("proxmox", ProxmoxDriver, [PROXMOX], vmid=100),
     Target(
         "mqtt",
         devices.mqtt_message,
