@@ -165,9 +165,9 @@ class SnmpClient:
         self._context.transcript.note("no response:", cause)
         # An agent does not respond to a request that it cannot decrypt, or to a wrong community or version.
         if isinstance(self._login, hlapi.CommunityData):
-            also = "the community. For a device without SNMP v2c, set version: v1"
+            also = "and the community in the Secret. For a device without SNMP v2c, set version: v1"
         else:
-            also = "privPassword and privProtocol"
+            also = "privProtocol, and privPassword in the Secret"
         return ConnectError(
             f"no SNMP response from {self._settings.address}:{self._settings.port} ({cause}). Check address, the "
             f"network, {also}"

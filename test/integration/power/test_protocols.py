@@ -8,6 +8,7 @@ import asyncssh
 import pytest
 from devices.http import PASSWORD
 from devices.scripted import ScriptedServer, ipmi_bmc, serving
+from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 from pyasn1.codec.ber import decoder, encoder
@@ -169,18 +170,24 @@ def test_ssh_server_without_a_common_algorithm_is_not_reported_as_another_host_k
     assert PASSWORD not in runner.messages[-1]
 
 
-def snmp_agent(error):
-    """Each response follows an invalid datagram and a response to another request. The driver must ignore both."""
+def snmp_agent(error, *, switches=False):
+    """Each response follows an invalid datagram and a response to another request. The driver must ignore both.
+
+    With `switches`, the agent executes each SET, and only the responses to those have the error.
+    """
+    values = {}
 
     def handle(request, client):
         message, _ = decoder.decode(request[0], asn1Spec=v2c.Message())
-        ((name, _),) = v2c.apiPDU.get_varbinds(v2c.apiMessage.get_pdu(message))
+        ((name, value),) = v2c.apiPDU.get_varbinds(v2c.apiMessage.get_pdu(message))
+        if is_set := isinstance(value, v2c.Integer):
+            values[name] = int(value)
         response = v2c.apiMessage.get_response(message)
         pdu = v2c.apiMessage.get_pdu(response)
         number = v2c.apiPDU.get_request_id(pdu)
-        v2c.apiPDU.set_error_status(pdu, error)
+        v2c.apiPDU.set_error_status(pdu, error if is_set or not switches else 0)
         request[1].sendto(b"invalid", client)
-        for request_id, answer in ((-1, 99), (number, 2)):
+        for request_id, answer in ((-1, 99), (number, values.get(name, 2))):
             v2c.apiPDU.set_request_id(pdu, request_id)
             v2c.apiPDU.set_varbinds(pdu, [(name, v2c.Integer(answer))])
             request[1].sendto(encoder.encode(response), client)
@@ -204,6 +211,14 @@ def snmp_agent(error):
 def test_snmp_error_status_becomes_a_specific_error(run, error, method, expected):
     with snmp_agent(error) as port:
         assert_result(run("snmp", {"address": "127.0.0.1", "port": port, "outlet": 3}, method), expected)
+
+
+def test_snmp_command_that_works_despite_an_error_is_a_success(runner, tmp_path):
+    """An AP8965 switches and answers genErr: https://github.com/phillipsnick/apc-pdu-snmp/issues/18."""
+    pdu = Pdu(tmp_path)
+    with snmp_agent(5, switches=True) as pdu.port:
+        assert runner.switch(pdu, Action.ON) is ExitCode.DONE, runner.messages
+    assert "powered on" in runner.messages[-1]
 
 
 @pytest.fixture

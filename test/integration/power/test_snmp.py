@@ -1,8 +1,10 @@
 """The SNMP driver against net-snmp's snmpd."""
 
 import contextlib
+import itertools
 
 import pytest
+from devices.proxy import FaultProxy
 from devices.snmp import COMMUNITY, CyberPowerPdu, EatonPdu, LiebertPdu, Pdu, PoeSwitch, RaritanPdu
 from devices.ssh import SshMachine
 from driver_pages import PageCommand, PageSlot
@@ -17,7 +19,6 @@ pytestmark = [
     pytest.mark.partners,
     pytest.mark.filterwarnings("ignore::DeprecationWarning"),  # pysnmp uses deprecated interfaces of its dependencies.
 ]
-CISCO_METER = {"powerOid": "1.3.6.1.4.1.9.9.402.1.2.1.1.9.{group}.{outlet}", "powerDivisor": 1000}
 
 
 @pytest.fixture
@@ -45,6 +46,7 @@ def open_driver(runner):
         yield open_for
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("kind", [CyberPowerPdu, EatonPdu, RaritanPdu, LiebertPdu], ids=lambda kind: kind.profile)
 def test_profile_switches_and_measures_its_outlet(start, open_driver, kind):
     driver = open_driver(start(kind))
@@ -118,7 +120,7 @@ def test_missing_or_mistyped_state_is_a_setting_error(runner, start, version, st
 
 def test_unsupported_meter_is_no_reading(start, open_driver):
     switch = start(PoeSwitch, on=True)
-    driver = open_driver(switch, **CISCO_METER)
+    driver = open_driver(switch)
     for switch.overrides[switch.METER] in (-1, None, ("string", "n/a"), ("counter", 0), ("timeticks", 0)):
         with pytest.raises(NoMeterError):
             driver.watts()
@@ -149,21 +151,12 @@ def test_pending_command_is_not_a_settled_state(start, open_driver, kind, overri
     assert open_driver(start(kind, overrides=overrides)).read() is state
 
 
-@pytest.mark.parametrize("fault", [{"replies_to_lose": 1}, {"error_after_set": 5}], ids=["lost", "genErr"])
-def test_command_without_a_good_reply_is_read_back(runner, start, monkeypatch, fault):
-    """An AP8965 switches and answers genErr: https://github.com/phillipsnick/apc-pdu-snmp/issues/18."""
-    monkeypatch.setattr(snmp_client, "_RESEND_INTERVAL", 0.5)
-    pdu = start(**fault)
-    assert runner.switch(pdu, Action.ON) is ExitCode.DONE, runner.messages
-    assert "powered on" in runner.messages[-1]
-    assert pdu.commands() == ["on"]
-
-
 def test_reply_that_arrives_after_the_request_was_repeated_is_used(start, open_driver, monkeypatch):
     """A Netgear PoE switch needs longer than the timeout: https://github.com/net-snmp/net-snmp/issues/194."""
     monkeypatch.setattr(snmp_client, "_RESEND_INTERVAL", 0.02)
-    driver = open_driver(start(PoeSwitch, delay=0.1))
-    assert driver.read() is DeviceState.OFF
+    with FaultProxy(start(PoeSwitch)) as proxy:
+        proxy.delays = itertools.repeat(0.1)
+        assert open_driver(proxy).read() is DeviceState.OFF
 
 
 def test_poe_port_that_delivers_no_power_is_not_on_but_can_be_turned_off(runner, start):
@@ -180,8 +173,8 @@ def test_poe_port_that_delivers_no_power_is_not_on_but_can_be_turned_off(runner,
     [
         (PageSlot("snmp.md", "rack-8"), Pdu, {"overrides": {Pdu.METER: None}}),
         pytest.param(PageSlot("snmp.md", "rack-9"), LiebertPdu, {}, marks=pytest.mark.exhaustive),
-        pytest.param(PageSlot("poe.md", "pi-1"), PoeSwitch, {}, marks=pytest.mark.exhaustive),
-        (PageSlot("poe.md", "pi-2"), PoeSwitch, {}),
+        (PageSlot("poe.md", "pi-1"), PoeSwitch, {}),
+        pytest.param(PageSlot("poe.md", "pi-2"), PoeSwitch, {}, marks=pytest.mark.exhaustive),
     ],
     ids=lambda value: getattr(value, "name", ""),
 )

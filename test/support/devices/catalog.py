@@ -10,11 +10,11 @@ from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.openssh import OpenSshMachine
 from devices.proxmox import Proxmox
-from devices.snmp import Pdu
+from devices.snmp import Pdu, PoeSwitch
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
-REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu]
+REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu, PoeSwitch]
 """These need real servers from Debian packages, which `make test-partners` installs."""
 DEVICES = [
     ShellyGen1,

@@ -1,17 +1,13 @@
 """PDUs and a PoE switch, served by net-snmp's snmpd.
 
-snmpd handles the protocol and the access control. It passes each OID to the test process with `pass_persist`. A UDP
-proxy in front of it loses or changes replies. The OIDs and values are those of the vendors' MIBs.
+snmpd handles the protocol and the access control. It passes each OID to the test process with `pass_persist`. The
+OIDs and values are those of the vendors' MIBs.
 """
 
 import contextlib
 import socket
 import socketserver
-import threading
 from types import MappingProxyType
-
-from pyasn1.codec.ber import decoder, encoder
-from pysnmp.proto.api import v2c
 
 from devices.base import Device, Fault, RejectedCommandError
 from devices.process import ServerProcess, udp_ready
@@ -19,7 +15,6 @@ from devices.scripted import serving
 from kube_sandbox.net import free_port
 
 COMMUNITY = "s3cret-community"
-_MAX_DATAGRAM_BYTES = 65507
 _MODULES = "pass_persist,vacm_conf,usmConf,snmpEngine"
 
 
@@ -30,9 +25,6 @@ class Pdu(Device):
         protocols: The v3 user's authentication and privacy protocol. Set it before the device starts.
         only_v1: Ignore requests of other versions, as old units do. Set it before the device starts.
         overrides: Values by OID that replace those of the device. None removes the OID.
-        replies_to_lose: The number of replies to a SET that never arrive.
-        error_after_set: The error status of the reply to a SET, although the SET took effect. Only for v2c.
-        delay: Seconds for which each reply is held back.
     """
 
     driver = "snmp"
@@ -51,12 +43,8 @@ class Pdu(Device):
         self.protocols = ("SHA", "AES")
         self.only_v1 = False
         self.overrides = {}
-        self.replies_to_lose = 0
-        self.error_after_set = 0
-        self.delay = 0
-        self.port = 0
+        self.port = free_port()
         self._reported = ""
-        self._was_set = False
         self._connections = []
         self._cleanup = contextlib.ExitStack()
 
@@ -85,13 +73,11 @@ class Pdu(Device):
             + "[snmp] disableSNMPv2c yes\n" * self.only_v1
             + "".join(f"pass_persist {tree} /bin/bash {script}\n" for tree in (".1.3.6.1.2.1.105", ".1.3.6.1.4.1"))
         )
-        self._agent = ("127.0.0.1", free_port())
         command = [
             *("env", "MIBS=", f"SNMP_PERSISTENT_DIR={self.folder / 'state'}", "/usr/sbin/snmpd"),
-            *("-f", "-Lo", "-r", "-C", "-c", config, "-I", _MODULES, "udp:{}:{}".format(*self._agent)),
+            *("-f", "-Lo", "-r", "-C", "-c", config, "-I", _MODULES, f"udp:127.0.0.1:{self.port}"),
         ]
-        self._cleanup.callback(ServerProcess(command, self.folder / "snmpd.log", udp_ready(self._agent[1])).stop)
-        self.port = self._cleanup.enter_context(serving(socketserver.UDPServer, self._forward))
+        self._cleanup.callback(ServerProcess(command, self.folder / "snmpd.log", udp_ready(self.port)).stop)
         return self
 
     def stop(self):
@@ -99,23 +85,6 @@ class Pdu(Device):
             with contextlib.suppress(OSError):
                 connection.shutdown(socket.SHUT_RDWR)
         self._cleanup.close()
-
-    def _forward(self, request, client):
-        datagram, listener = request
-        with socket.socket(type=socket.SOCK_DGRAM) as agent, contextlib.suppress(OSError):
-            agent.settimeout(2)
-            agent.sendto(datagram, self._agent)
-            reply = agent.recv(_MAX_DATAGRAM_BYTES)
-            was_set, self._was_set = self._was_set, False
-            if was_set and self.replies_to_lose:
-                self.replies_to_lose -= 1
-                return
-            if was_set and self.error_after_set:
-                message, _ = decoder.decode(reply, asn1Spec=v2c.Message())
-                v2c.apiPDU.set_error_status(v2c.apiMessage.get_pdu(message), self.error_after_set)
-                reply = encoder.encode(message)
-            threading.Event().wait(self.delay)
-            listener.sendto(reply, client)
 
     def _serve_values(self, connection, _client):
         """Speak the `pass_persist` protocol of snmpd.conf(5)."""
@@ -152,7 +121,6 @@ class Pdu(Device):
             self.machine.command(on=(oid, typed_value) == on)
         except RejectedCommandError:
             return "inconsistent-value"
-        self._was_set = True
         return "DONE"
 
 
@@ -233,6 +201,13 @@ class PoeSwitch(Pdu):
     STATE = "1.3.6.1.2.1.105.1.1.1.3.1.3"
     DETECTION = "1.3.6.1.2.1.105.1.1.1.6.1.3"
     METER = "1.3.6.1.4.1.9.9.402.1.2.1.1.9.1.3"
+
+    def settings(self):
+        return {
+            **super().settings(),
+            "powerOid": "1.3.6.1.4.1.9.9.402.1.2.1.1.9.{group}.{outlet}",
+            "powerDivisor": 1000,
+        }
 
     def values(self):
         return {
