@@ -12,7 +12,7 @@ from devices.mqtt import MqttPlug, ShellyGen1MqttPlug, ShellyMqttPlug, TasmotaMq
 from devices.ssh import SshMachine
 from driver_pages import PAGES, PageCommand, PageSlot
 
-from homelab_autoscaler.power import mqtt_client
+from homelab_autoscaler.power import mqtt_client, switching
 from homelab_autoscaler.power.driver import ConnectError, DeviceState, ExitCode, NoMeterError
 from homelab_autoscaler.power.drivers import mqtt
 from homelab_autoscaler.power.request import Action
@@ -70,10 +70,11 @@ def test_broker_certificate_is_verified_against_the_ca(runner, plug):
     )
 
 
-def test_retained_state_of_a_disconnected_plug_is_ignored(runner, plug, limit_requests):
+def test_retained_state_of_a_disconnected_plug_is_ignored(runner, plug, limit_requests, monkeypatch):
     assert runner.switch(plug, Action.ON) is ExitCode.DONE, runner.messages
     plug.unplug()
-    limit_requests(0.6)
+    monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
+    limit_requests(3)
     assert runner.switch(plug, Action.ON) is ExitCode.CONNECTION, runner.messages
     assert "the plug published nothing on" in runner.messages[-1]
 
