@@ -230,10 +230,8 @@ class MqttDriver(Driver):
         elif topic == settings.state_topic:
             self._has_other_messages = True
         if topic == self._power_topic and (settings.power_field or state is None):
-            is_direct_reply = settings.query_topic and not self._zigbee_topic
-            self._record_power(
-                _payload_field(payload, settings.power_field), may_be_cached=state is not None and not is_direct_reply
-            )
+            may_be_cached = self._zigbee_topic is not None or (state is not None and not settings.query_topic)
+            self._record_power(_payload_field(payload, settings.power_field), may_be_cached=may_be_cached)
 
     def _record_power(self, value: str | None, *, may_be_cached: bool) -> None:
         """Keep a power value. If it may come from a cache, it is a new report only if the previous message differed."""

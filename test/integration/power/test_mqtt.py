@@ -149,6 +149,14 @@ def test_cached_power_is_a_report_only_when_it_changes(runner, tuya, open_driver
     assert "filtered_cache" in open_driver(tuya, idleBelowWatts=8).check(DeviceState.ON)
 
 
+def test_cached_power_on_its_own_topic_is_no_report(tuya, open_driver):
+    """With `output: attribute_and_json`, Zigbee2MQTT also repeats each cached value on a topic of its own."""
+    driver = open_driver(tuya, powerTopic=f"{tuya.TOPIC}/power", powerField="")
+    assert driver.watts() is None
+    tuya.publish(f"{tuya.TOPIC}/power", "0").wait_for_publish(30)
+    assert driver.watts().age == float("inf")
+
+
 def test_unchanged_power_is_a_new_report_with_filtered_cache(tuya, open_driver):
     tuya.filtered_cache = {"power"}
     driver, reports = open_driver(tuya), set()
