@@ -318,11 +318,13 @@ class PowerSwitcher:
         try:
             state = self._driver.read()
         except Exception as error:
+            self._driver.context.transcript.note("read failed:", type(error).__name__)
             self._note_retry_after(error)
             if self._state is DeviceState.NO_RESPONSE:
                 self._state = None  # An error, such as a refused connection, is a response.
             raise
         self._observe(state)
+        self._driver.context.transcript.note("state:", state)
         self._state_read_at = self._clock.monotonic()
         if state is not self._state:
             self._state, self._state_since = state, self._state_read_at

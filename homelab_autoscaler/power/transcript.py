@@ -51,7 +51,7 @@ _USEFUL_FIELD: Final = re.compile(
 """A device's text is shown only in these fields, or if it is a `_STATE_WORD`."""
 _STATE_WORD: Final = re.compile(
     r"(?i)on|off|true|false|yes|no|up|down|ok|(?:en|dis)abled|o(?:n|ff)line|running|stopped|unknown|unavailable"
-    r"|ResetType|-?[0-9]{1,3}(?:\.[0-9]+)?|"
+    r"|(?:in)?active|open|closed|standby|paused|ResetType|-?[0-9]{1,3}(?:\.[0-9]+)?|"
 )
 _FREE_TEXT_SETTINGS: Final = frozenset({"command", "headers", "body"})
 """Users sometimes write a password into these settings instead of a Secret, so they are treated like a reply."""

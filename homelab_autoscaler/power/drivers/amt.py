@@ -24,7 +24,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient, parse_response
-from homelab_autoscaler.power.replies import decode_body, json_field, json_text
+from homelab_autoscaler.power.replies import decode_body, explanations, json_field, json_text
 
 _CIM: Final = "http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2"
 _STATUS_CLASS: Final = "CIM_AssociatedPowerManagementService"
@@ -152,9 +152,12 @@ class AmtDriver(Driver):
         response = self._http.exchange(requests.Request("POST", "/wsman", data=envelope.encode()), command=bool(body))
         reply = json_field(decode_body(response.content), "Body")
         fault = json_text(reply, "Fault", "Code", "Subcode", "Value").rpartition(":")[2]
+        explanation = self.context.quote(fault, *explanations(json_field(reply, "Fault")))
         if fault == "AccessDenied":
-            raise CredentialsError("the AMT user may not control power. Give it the Remote Control permission")
+            raise CredentialsError(
+                f"the AMT user may not control power{explanation}. Give it the Remote Control permission"
+            )
         if fault in {"Concurrency", "EndpointUnavailable", "QuotaLimit"}:
-            raise BusyError(f"AMT is busy ({fault})")
+            raise BusyError(f"AMT is busy{explanation}")
         parse_response(self._address, response, self.context, command=bool(body))
         return reply
