@@ -197,7 +197,7 @@ def _probe(request: PowerRequest, context: DriverContext, evidence: Evidence, de
     messages = []
     unreachable = None
     for step in request.steps:
-        context.transcript.note("driver", step.driver, data=step.settings)
+        context.transcript.start_step(step.driver, step.settings)
         try:
             messages.append(_run_step(Action.QUERY, step, context, evidence, deadline))
         except UnreachableError as error:

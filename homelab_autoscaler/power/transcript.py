@@ -36,6 +36,9 @@ _MAX_FIELDS: Final = 120
 _MAX_VALUE_LENGTH: Final = 300
 _MAX_ENTRY_LENGTH: Final = 10_000
 _SENT, _RECEIVED, _NOTE = ">", "<", "*"
+_Piece = tuple[str, str]
+"""The kind of a piece of an entry, and its text."""
+_SYNTAX, _NAME, _VALUE = "syntax", "name", "value"
 _SECRET_FIELD: Final = re.compile(
     r"(?i:pass(?!ed)|pwd|psk|secret(?!name)|token|cookie|credential|community|session|nonce|ssid|wifi|wlan|serial"
     r"|latitude|longitude|authoriz|private|signature|ticket)"
@@ -81,6 +84,7 @@ class Transcript:
         self._latest: dict[tuple[str, int], str] = {}
         """The entries that followed each request the last time, by request and position."""
         self._repeats = 0
+        self._named_fields: set[str] = set()
 
     @property
     def is_recording(self) -> bool:
@@ -92,6 +96,13 @@ class Transcript:
         log.write(f"homelab-autoscaler {package_version()}, Python {platform.python_version()}, {platform.machine()}\n")
         log.write(f'{_SENT} sent, {_RECEIVED} received, {_NOTE} note. Left out: "...", {REDACTED} and {WITHHELD}\n')
         self._log, self._started_at = log, self._monotonic()
+
+    def start_step(self, driver: str, settings: dict[str, object]) -> None:
+        """Record which driver makes the following entries."""
+        self._named_fields = set(_named_fields(settings))
+        self._request, self._is_request_omitted = "", False
+        self._latest.clear()
+        self.note("driver", driver, data=settings)
 
     def sent(self, *summary: object, data: object = None) -> None:
         """Record a request, before it is sent."""
@@ -157,7 +168,7 @@ class Transcript:
     def _render(self, summary: tuple[object, ...], data: object, *, is_from_device: bool) -> str:
         pieces: list[_Piece] = []
         for depth in range(_MAX_DEPTH, 0, -1) if data is not None else ():
-            pieces = list(islice(_pieces(data, depth, shows_text=not is_from_device), _MAX_PIECES))
+            pieces = list(islice(self._pieces(data, depth, shows_text=not is_from_device), _MAX_PIECES))
             length = sum(min(len(text), _MAX_VALUE_LENGTH) for _, text in pieces)
             if len(pieces) < _MAX_PIECES and length <= _MAX_REPLY_LENGTH:
                 break
@@ -170,40 +181,48 @@ class Transcript:
         line = "".join(text if kind == _SYNTAX else _shorten(next(cleaned[kind])) for kind, text in pieces)
         return _shorten(line.rstrip(), _MAX_ENTRY_LENGTH)
 
+    def _pieces(self, value: object, depth: int, *, shows_text: bool, field: str = "") -> Iterator[_Piece]:
+        """Yield a value in a notation like JSON. `field` is the name of the field that holds it."""
+        if isinstance(value, dict | list | tuple):
+            is_object = isinstance(value, dict)
+            list_limit = _MAX_LIST_OBJECTS if isinstance(next(iter(value), None), dict) else _MAX_LIST_ITEMS
+            limit = (_MAX_FIELDS if is_object else list_limit) if depth else 0
+            items = value.items() if isinstance(value, dict) else ((field, item) for item in value)
+            yield _SYNTAX, "{" if is_object else "["
+            for number, (name, item) in enumerate(islice(items, limit)):
+                yield _SYNTAX, ", " if number else ""
+                if is_object:
+                    yield from ((_NAME, str(name)), (_SYNTAX, ": "))
+                if _SECRET_FIELD.search(str(name)[:_MAX_VALUE_LENGTH]):
+                    yield _SYNTAX, REDACTED
+                else:
+                    shows_item = shows_text and name not in _FREE_TEXT_SETTINGS
+                    yield from self._pieces(item, depth - 1, shows_text=shows_item, field=str(name)[:_MAX_VALUE_LENGTH])
+            yield _SYNTAX, (" ..." if len(value) > limit else "") + ("}" if is_object else "]")
+        elif value is None or isinstance(value, bool):
+            yield _SYNTAX, "null" if value is None else str(value).lower()
+        elif isinstance(value, int | float):
+            yield _VALUE, str(value)
+        elif (
+            shows_text
+            or field in self._named_fields
+            or _USEFUL_FIELD.search(field)
+            or _STATE_WORD.fullmatch(str(value))
+        ):
+            url = _URL.fullmatch(str(value))
+            prefix, text = url.groups() if url else ("", str(value))
+            yield from ((_SYNTAX, f'"{prefix}'), (_VALUE, text), (_SYNTAX, '"'))
+        else:
+            yield _SYNTAX, '"..."'
 
-_Piece = tuple[str, str]
-"""The kind of a piece of an entry, and its text."""
-_SYNTAX, _NAME, _VALUE = "syntax", "name", "value"
 
-
-def _pieces(value: object, depth: int, *, shows_text: bool, field: str = "") -> Iterator[_Piece]:
-    """Yield a value in a notation like JSON. `field` is the name of the field that holds it."""
-    if isinstance(value, dict | list | tuple):
-        is_object = isinstance(value, dict)
-        list_limit = _MAX_LIST_OBJECTS if isinstance(next(iter(value), None), dict) else _MAX_LIST_ITEMS
-        limit = (_MAX_FIELDS if is_object else list_limit) if depth else 0
-        items = value.items() if isinstance(value, dict) else ((field, item) for item in value)
-        yield _SYNTAX, "{" if is_object else "["
-        for number, (name, item) in enumerate(islice(items, limit)):
-            yield _SYNTAX, ", " if number else ""
-            if is_object:
-                yield from ((_NAME, str(name)), (_SYNTAX, ": "))
-            if _SECRET_FIELD.search(str(name)[:_MAX_VALUE_LENGTH]):
-                yield _SYNTAX, REDACTED
-            else:
-                shows_item = shows_text and name not in _FREE_TEXT_SETTINGS
-                yield from _pieces(item, depth - 1, shows_text=shows_item, field=str(name)[:_MAX_VALUE_LENGTH])
-        yield _SYNTAX, (" ..." if len(value) > limit else "") + ("}" if is_object else "]")
-    elif value is None or isinstance(value, bool):
-        yield _SYNTAX, "null" if value is None else str(value).lower()
-    elif isinstance(value, int | float):
-        yield _VALUE, str(value)
-    elif shows_text or _USEFUL_FIELD.search(field) or _STATE_WORD.fullmatch(str(value)):
-        url = _URL.fullmatch(str(value))
-        prefix, text = url.groups() if url else ("", str(value))
-        yield from ((_SYNTAX, f'"{prefix}'), (_VALUE, text), (_SYNTAX, '"'))
-    else:
-        yield _SYNTAX, '"..."'
+def _named_fields(settings: dict[str, object]) -> Iterator[str]:
+    """Yield the fields of a reply that a driver reads according to settings such as `stateField`."""
+    for name, value in settings.items():
+        if isinstance(value, dict):
+            yield from _named_fields(value)
+        elif name.lower().endswith("field"):
+            yield str(value).rpartition(".")[2]
 
 
 def _shorten(text: str, limit: int = _MAX_VALUE_LENGTH) -> str:

@@ -99,3 +99,17 @@ def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
         Node, name, pool.namespace, MergePatch({"metadata": {"annotations": {names.ANNOTATION_ABANDON: slot.uid}}})
     )
     author.delete(Node, name, pool.namespace)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("SEC-710")
+@pytest.mark.usefixtures("operator")
+def test_transcript_needs_the_users_own_permission_to_read_logs(cluster, pool):
+    body = slot_body("debugged")
+    power = {"redfish": {"address": "http://127.0.0.1:1", "secretName": "missing"}}
+    pool.client.create_json(Node, body | {"spec": {"kubernetesNodeName": "debugged", "power": power}}, pool.namespace)
+    user = cluster.actor("debugger", "homelab-autoscaler-admin")
+    output = cluster.command(user, "power", "status", "debugged", "--debug")
+    pool.delete_slot("debugged")
+    assert 'Secret "missing" does not exist' in output
+    assert "Error: --debug requires permission to list pods and get pods/log" in output

@@ -1,5 +1,6 @@
 """Runs power requests in the test process against simulated devices."""
 
+import io
 import time
 
 import pytest
@@ -40,10 +41,19 @@ class JobRunner:
         self.clock = SkippingClock()
         self.messages = []
         self.secrets = set()
+        self._transcript = None
+
+    def record_transcript(self):
+        """Return a stream that receives the transcripts of all later Jobs."""
+        self._transcript = io.StringIO()
+        return self._transcript
 
     def context(self, secrets):
         """Return a driver context with the given values in the Secret `device`."""
-        return DriverContext([self._mount("device", secrets)], self.clock, "on-rack-1")
+        context = DriverContext([self._mount("device", secrets)], self.clock, "on-rack-1")
+        if self._transcript is not None:
+            context.transcript.start(self._transcript)
+        return context
 
     def _mount(self, name, secrets):
         folder = self._folder / name
@@ -75,7 +85,7 @@ class JobRunner:
 
     def assert_no_secret_leaked(self):
         """Assert that no Secret value is in any message. A Job discards all other output."""
-        everything = "\n".join(self.messages)
+        everything = "\n".join([*self.messages, self._transcript.getvalue() if self._transcript else ""])
         assert [
             secret for secret in self.secrets if secret.strip() and "-----" not in secret and secret in everything
         ] == []

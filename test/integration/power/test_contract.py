@@ -49,6 +49,15 @@ def test_driver_sends_one_command_and_confirms_the_result(runner, device, action
         assert device.commands() == ["on", "off"]
 
 
+@pytest.mark.requirement("SEC-710")
+def test_transcript_of_a_probe_shows_the_settings_the_exchange_and_the_state(runner, device):
+    transcript = runner.record_transcript()
+    assert runner.switch(device, Action.QUERY) is ExitCode.DONE, runner.messages
+    text = transcript.getvalue()
+    for entry in (f"* driver {device.driver} {{", "> ", "< ", f"* state: {'on' if device.off_only else 'off'}"):
+        assert f"s {entry}" in text, text
+
+
 def test_wrong_credentials_are_reported_and_send_no_command(runner, device, action):
     assert runner.switch(device, action, device.wrong_secrets) is ExitCode.CREDENTIALS, runner.messages
     assert device.commands() == []
@@ -77,6 +86,7 @@ def test_rejected_command_is_reported_as_rejected(runner, device, action):
 def test_driver_quotes_nothing_from_a_device_that_echoes_its_credentials(runner, tmp_path, monkeypatch, kind):
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
     monkeypatch.setattr(switching, "POLL_INTERVAL", 60)
+    transcript = runner.record_transcript()
     with kind(tmp_path) as device:
         if device.driver == "talos":
             monkeypatch.setattr(talos, "_PORT", device.port)
@@ -84,4 +94,4 @@ def test_driver_quotes_nothing_from_a_device_that_echoes_its_credentials(runner,
             device.machine.on = device.off_only
             for action in (Action.QUERY, Action.OFF if device.off_only else Action.ON):
                 runner.switch(device, action)
-                assert leaked(runner.messages[-1]) == [], device.place
+                assert leaked(runner.messages[-1] + transcript.getvalue()) == [], device.place

@@ -267,12 +267,12 @@ sys.exit(main(["power", "probe"]))
 """
 
 
-def run_job(runner, folder, script, step):
+def run_job(runner, folder, script, step, *, debug=False):
     """Run a probe in its own process. Return its stdout, stderr and termination message."""
     runner.context(CANARIES)
     environment = {
         **os.environ,
-        ENV_REQUEST: PowerRequest(Action.QUERY, (step,), 60).to_json(),
+        ENV_REQUEST: PowerRequest(Action.QUERY, (step,), 60, debug).to_json(),
         ENV_SECRETS: str(folder / "device"),
         ENV_MESSAGE: str(folder / "message"),
     }
@@ -300,7 +300,8 @@ def test_job_reports_and_exits_before_a_huge_mqtt_packet_fills_its_memory(runner
     connack, header_of_256_mib_packet = b"\x20\3\0\0\0", b"\x30\xff\xff\xff\x7f"
     with sending(connack + header_of_256_mib_packet, b"x" * 65536) as port:
         settings = {"broker": f"mqtt://127.0.0.1:{port}", "commandTopic": "a", "stateTopic": "b"}
-        *_, message = run_job(runner, tmp_path, PROBE_JOB, DriverStep("mqtt", settings))
+        log, _, message = run_job(runner, tmp_path, PROBE_JOB, DriverStep("mqtt", settings), debug=True)
+    assert "* driver mqtt" in log
     assert message == "connection failed: the device sent too much data before a command was sent"
 
 

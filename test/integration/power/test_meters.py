@@ -50,11 +50,11 @@ def test_meter_is_not_read_when_less_than_45_seconds_remain(runner, tmp_path):
         assert run_and_read_meter(runner, plug, Action.QUERY, timeout=57) == MeterReading(0, 1.5)
 
 
-def test_termination_message_is_cut_to_400_printable_characters_and_keeps_the_reading(runner):
+def test_termination_message_is_cut_to_900_printable_characters_and_keeps_the_reading(runner):
     context = runner.context({})
     context.meter = MeterReading(60)
     assert (
-        run.termination_message(ExitCode.DONE, "\a" + "x" * 500, context) == "done:  " + "x" * 378 + " [meter 60.0 W]"
+        run.termination_message(ExitCode.DONE, "\a" + "x" * 999, context) == "done:  " + "x" * 878 + " [meter 60.0 W]"
     )
 
 

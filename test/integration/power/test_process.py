@@ -2,6 +2,7 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -102,6 +103,21 @@ def test_job_that_is_terminated_while_it_waits_for_an_answer_reports_its_result(
     assert "the Job was stopped" in message.read_text()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGKILL, marks=pytest.mark.exhaustive)])
+def test_transcript_is_in_the_log_while_the_device_hangs_and_survives_a_signal(bmc, number):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        step = DriverStep("redfish", bmc.settings() | {"address": f"http://127.0.0.1:{listener.getsockname()[1]}"})
+        variables, _ = environment(bmc, **{ENV_REQUEST: PowerRequest(Action.QUERY, (step,), 60, debug=True).to_json()})
+        with subprocess.Popen([COMMAND[0], "power", "probe"], env=variables, stdout=subprocess.PIPE, text=True) as job:
+            listener.settimeout(60)
+            with listener.accept()[0]:
+                job.send_signal(number)
+            output = job.communicate(timeout=60)[0]
+    assert "> GET /redfish/v1/Systems" in output
+    assert ("the Job was stopped" in output) == (number == signal.SIGTERM)
+
+
 @pytest.fixture
 def main(bmc, capsys):
     """Run a Job in this process. Return its exit code and termination message."""
@@ -152,6 +168,13 @@ def test_job_reports_its_result_in_exit_code_and_termination_message(
     )
     assert (result, message[: len(message_prefix)]) == (code, message_prefix)
     assert bmc.commands() == (["on"] if message_prefix.startswith("on") else [])
+
+
+@pytest.mark.requirement("SEC-710")
+def test_job_that_changes_the_power_state_writes_no_transcript(bmc, main):
+    """`main` checks that the log has only the termination message."""
+    step = DriverStep("redfish", bmc.settings() | {"secretName": "x"})
+    assert main(PowerRequest(Action.ON, (step,), 60, debug=True).to_json())[0] == ExitCode.SETTING
 
 
 def test_job_reports_an_invalid_request_or_secret_as_a_setting_error(bmc, main):

@@ -72,6 +72,13 @@ def test_settings_are_shown_without_a_password_that_the_user_wrote_into_them():
     assert rendered(settings, Recording.note) == '{broker: "mqtt://nas:1883", command: "...", body: "..."}'
 
 
+def test_field_that_the_slot_names_is_shown():
+    transcript = Recording()
+    transcript.start_step("http", {"status": {"field": "nodes.0.first"}})
+    transcript.received(data={"first": "asleep", "second": "asleep"})
+    assert transcript.entries()[1] == '< {first: "asleep", second: "..."}'
+
+
 def test_large_reply_loses_its_deepest_levels_first():
     vendor_data = {f"Disk{n}": {"Details": {"Fields": {f"Value{m}": m for m in range(50)}}} for n in range(20)}
     text = rendered({"Oem": vendor_data, "Actions": {"Reset": {"AllowableValues": ["On"]}}, "PowerState": "Off"})

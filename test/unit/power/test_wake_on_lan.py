@@ -1,6 +1,7 @@
 """Wake-on-LAN packets and the choice of interface and broadcast address."""
 
 import errno
+import io
 import socket
 from ipaddress import ip_interface
 from pathlib import Path
@@ -202,3 +203,14 @@ def test_probe_reports_why_no_mac_address_was_found(address, message, seconds):
     )
     assert (code, context.command_sent, context.clock.now) == (ExitCode.DONE, False, seconds)
     assert message in text
+
+
+def test_transcript_shows_the_interfaces_and_where_a_packet_would_go(card):
+    context, log = DriverContext((), VirtualClock()), io.StringIO()
+    context.transcript.start(log)
+    port = card.getsockname()[1]
+    step = DriverStep("wakeOnLan", {"mac": MAC, "interface": "lo", "port": port, "listInterfaces": True})
+    assert execute_request(PowerRequest(Action.QUERY, (step,), 60), context)[0] is ExitCode.DONE
+    assert '* interface lo {kind: "", up: true, external: false, addresses: ["127.0.0.1/8"' in log.getvalue()
+    assert f"* would send to 127.255.255.255 port {port} through lo" in log.getvalue()
+    assert received_packets(card) == []

@@ -138,7 +138,7 @@ def test_newest_warning_is_the_cause(field):
     ("container", "result"),
     [
         (terminated("power", 11, "wrong\x1b password"), DriverExit(11, "wrong password")),
-        (terminated("power", 0, "x" * 500), DriverExit(0, "x" * 400)),
+        (terminated("power", 0, "x" * 999), DriverExit(0, "x" * 900)),
         (terminated("power", 137, "not located", "ContainerStatusUnknown"), DriverExit(137, "")),
         (unknown_container("power"), None),
         (waiting("ContainerCreating"), None),
