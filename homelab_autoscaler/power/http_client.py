@@ -181,8 +181,9 @@ def _record_request(transcript: Transcript, request: requests.PreparedRequest) -
 def _record_response(transcript: Transcript, response: requests.Response, body: bytes) -> None:
     if not transcript.is_recording:
         return
-    fields: dict[str, object] = {name: response.headers[name] for name in _RECORDED_HEADERS if name in response.headers}
-    if challenge := response.headers.get("WWW-Authenticate"):
+    headers = response.headers
+    fields: dict[str, object] = {name: headers[name].partition(";")[0] for name in _RECORDED_HEADERS if name in headers}
+    if challenge := headers.get("WWW-Authenticate"):
         scheme, _, parameters = challenge.partition(" ")
         offered = parse_dict_header(parameters)
         fields["login type"] = [scheme, *filter(None, map(offered.get, ("algorithm", "qop")))]

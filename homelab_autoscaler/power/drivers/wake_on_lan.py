@@ -88,7 +88,8 @@ class WakeOnLanDriver(Driver):
         external = external_interfaces(interfaces)
         for link in interfaces:
             if link.kind != "veth":  # A node has one for each pod.
-                details = {"kind": link.kind, "up": link.up, "external": link in external, "addresses": link.addresses}
+                ipv4 = [address for address in link.addresses if isinstance(address, IPv4Interface)]
+                details = {"kind": link.kind, "up": link.up, "external": link in external, "addresses": ipv4}
                 self.context.transcript.note("interface", link.name, data=details)
         names = {link.index: link.name for link in interfaces}
         for index, address in routes_to(self._settings, interfaces):
