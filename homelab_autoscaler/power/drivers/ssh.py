@@ -12,7 +12,7 @@ import re
 import socket
 from contextlib import suppress
 from functools import partial
-from typing import ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 import asyncssh
 
@@ -28,6 +28,9 @@ from homelab_autoscaler.power.driver import (
     SettingError,
 )
 from homelab_autoscaler.power.replies import describe_error, is_no_response
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.power.transcript import Transcript
 
 _SELECT_POWER_OFF: Final = (
     "if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi"
@@ -140,6 +143,7 @@ class SshDriver(Driver):
         return self._connection
 
     async def _connect(self) -> asyncssh.SSHClientConnection:
+        self.context.transcript.sent("SSH login with a key of the type", self._key.get_algorithm())
         try:
             return await asyncssh.connect(
                 self._settings.host,
@@ -147,6 +151,7 @@ class SshDriver(Driver):
                 username=self._settings.user,
                 client_keys=[self._key],
                 known_hosts=([self._host_key], [], []),  # Trusted keys, trusted CAs and revoked keys.
+                client_factory=partial(_LoginRecorder, self.context.transcript),
                 config=None,
                 agent_path=None,
                 compression_algs=None,  # asyncssh would decompress a packet without a size limit.
@@ -178,6 +183,7 @@ class SshDriver(Driver):
         try:
             socket.create_connection((self._settings.host, self._settings.port), _CONNECT_TIMEOUT).close()
         except OSError as error:
+            self.context.transcript.note("no TCP connection:", describe_error(error))
             error_class = _NoResponseError if is_no_response(error) else ConnectError
             raise error_class(
                 f"cannot connect to {self._address} ({describe_error(error)}). Check host, port and the Helm value "
@@ -238,6 +244,31 @@ class SshDriver(Driver):
         status = channel.get_exit_status()
         # asyncssh reports -1 if a signal killed the command.
         return None if status == -1 else status, session.stderr.decode("utf-8", "replace")
+
+
+class _LoginRecorder(asyncssh.SSHClient):
+    """Records the server's version and algorithms, whether or not the login succeeds."""
+
+    def __init__(self, transcript: Transcript) -> None:
+        self._transcript = transcript
+
+    def connection_made(self, conn: asyncssh.SSHClientConnection) -> None:
+        self._connection = conn
+
+    def auth_completed(self) -> None:
+        self._record("logged in")
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if isinstance(exc, asyncssh.Error):
+            # If no algorithm matches, the reason lists ours first, and then those of the server.
+            self._record(re.sub(r", sent .* and received", ", the server has", exc.reason).replace(",", ", "))
+
+    def _record(self, result: str) -> None:
+        connection = self._connection
+        key = connection.get_server_host_key()
+        algorithms = (key.get_algorithm() if key else "", *map(connection.get_extra_info, ("send_cipher", "send_mac")))
+        self._transcript.received(connection.get_extra_info("server_version", ""), *filter(None, algorithms))
+        self._transcript.received(result)
 
 
 class _Session(asyncssh.SSHClientSession[bytes]):

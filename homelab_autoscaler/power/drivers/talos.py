@@ -33,13 +33,14 @@ from homelab_autoscaler.power.driver import (
 )
 from homelab_autoscaler.power.replies import describe_error, is_no_response
 from homelab_autoscaler.power.talos_login import read_login
-from homelab_autoscaler.power.tls import ConnectionLostError, unary_call
+from homelab_autoscaler.power.tls import ConnectionLostError, describe_tls, unary_call
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message
 
 _PORT: Final = 50000
 _CONNECT_TIMEOUT: Final = 10.0
+_VERSION_TAG: Final = re.compile(rb"v[0-9]+\.[0-9]+\.[0-9]+")
 _SERVICE: Final = "/machine.MachineService"
 _SHUTDOWN_ROLES: Final = frozenset({"os:operator", "os:admin"})
 _PERMISSION_CODES: Final = frozenset({grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED})
@@ -124,6 +125,7 @@ class TalosDriver(Driver):
             connection = socket.create_connection((endpoint, _PORT), _CONNECT_TIMEOUT)
         except OSError as error:
             message = f"cannot connect to {endpoint} ({describe_error(error)})"
+            self.context.transcript.note(message)
             if self._proxies:
                 raise _EndpointDownError(message) from error
             if isinstance(error, ConnectionRefusedError):
@@ -144,12 +146,18 @@ class TalosDriver(Driver):
 
     def _call(self, endpoint: str, method: str, request: Message, *, is_power_command: bool) -> None:
         metadata = (("node", self._node),) if self._proxies else ()
+        path, body, transcript = f"{_SERVICE}/{method}", request.SerializeToString(), self.context.transcript
+        transcript.sent("gRPC", path, "to", endpoint, data=dict(metadata) or None)
         try:
             with self._connect(endpoint) as connection:
+                transcript.note(describe_tls(connection))
                 self.context.raise_if_stopped()
-                path = f"{_SERVICE}/{method}"
-                unary_call(connection, path, request.SerializeToString(), metadata=metadata, timeout=self._timeout())
+                reply = unary_call(connection, path, body, metadata=metadata, timeout=self._timeout())
+            transcript.received("OK", *(tag.decode() for tag in _VERSION_TAG.findall(reply)[:1]))
         except (grpc.RpcError, ConnectionLostError) as error:
+            transcript.received(
+                *((error.code().name, error.details()) if isinstance(error, grpc.RpcError) else (error,))
+            )
             if isinstance(error, grpc.RpcError) and error.code() not in _NO_RESPONSE_CODES:
                 raise self._translate_error(endpoint, error, is_power_command=is_power_command) from None
             if is_power_command:
