@@ -28,7 +28,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.replies import decode_body, describe_error
-from homelab_autoscaler.power.tls import context_for_ca, tls_error
+from homelab_autoscaler.power.tls import context_for_ca, describe_tls, tls_error
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -107,6 +107,8 @@ class BrokerClient:
             raise ConnectError(
                 f"cannot connect to {address} ({describe_error(error)}). Check broker and the network"
             ) from error
+        if tls := describe_tls(self._client.socket()):
+            self._context.transcript.note(tls)
         self._is_closed = False
         self._client.loop_start()
         self.wait_for(lambda: self._connect_result is not None, self._context.query_timeout())

@@ -37,9 +37,7 @@ _CAMEL_CASE_WORD: Final = re.compile(rf"[{_UPPER}]{{1,16}}(?![{_LOWER}])|[{_UPPE
 _MIN_MEAN_WORD_LENGTH: Final = 3.5
 """Random letters change their case more often than a CamelCase name does."""
 _SHORT_WORDS: Final = frozenset({"At", "By", "Id", "In", "Is", "No", "Of", "On", "Or", "To", "Up"})
-_PART: Final = (
-    rf"(?>k[038]s|0x[0-9a-fA-F]{{2}}|[{_UPPER}{_LOWER}]++[0-9]{{0,6}}|[0-9]{{1,8}}(?:[a-zA-Z]{{1,2}}[0-9]{{0,2}})?)"
-)
+_PART: Final = rf"(?>k[038]s|[a-z]+2mqtt|0x[0-9a-fA-F]{{2}}|[{_UPPER}{_LOWER}]++[0-9]{{0,6}}|[0-9]{{1,8}}(?:[a-zA-Z]{{1,2}}[0-9]{{0,2}})?)"
 """For example `PowerState`, `SWC0700`, `30s` or `2p1`."""
 _ORDINARY: Final = re.compile(
     rf"""[-/=]|[("']{{0,2}}(?:[-@#/.]|--)?(?:
@@ -50,6 +48,8 @@ _ORDINARY: Final = re.compile(
     re.VERBOSE,
 )
 _MAX_WORD_LENGTH: Final = 100
+_PATH_START: Final = re.compile(r"(?:[a-z]{4,}(?:2mqtt)?)?/")
+"""The start of a path or an MQTT topic."""
 _SECRET_LABEL: Final = re.compile(r"(?i)(pass(word|wd|phrase)?|pwd|psk|secret|token|cookie|key)['\"]? ?[:=]$|bearer$")
 """Text that announces a secret as the next word."""
 _MAX_LABEL_LENGTH: Final = 16
@@ -126,10 +126,19 @@ class Redactor:
         elif plain:
             self._credentials |= {_Needle(plain, _PASSWORD_PIECE_LENGTH, matches_words=True)}
 
-    def clean(self, texts: Sequence[str]) -> list[str]:
-        """Return each text as one safe line. Pass related texts together, because a value may be split across them."""
+    def clean(self, texts: Sequence[str], *, are_settings: bool = False) -> list[str]:
+        """Return each text as one safe line.
+
+        Args:
+            texts: Related texts, because a value may be split across them.
+            are_settings: Look only for whole values. A slot is no secret, so withholding a setting would reveal which
+                part of it occurs in a password.
+        """
+        credentials = self._credentials
+        if are_settings:
+            credentials = frozenset(_Needle(needle.value, len(needle.value)) for needle in credentials)
         words = [word for source, text in enumerate(texts) for word in _split(text, source)]
-        withheld = {word.source for word in _visible_matches(self._credentials, words)}
+        withheld = {word.source for word in _visible_matches(credentials, words)}
         for word in _visible_matches(self._names, words):
             word.is_visible = False
         lines = {source: _join(list(group)) for source, group in groupby(words, lambda word: word.source)}
@@ -172,7 +181,7 @@ def _split(text: str, source: int) -> Iterator[_Word]:
     previous = ""
     for run in runs:
         # One unusual segment, such as a serial number, does not hide a whole path.
-        segments = run.split("/") if run.startswith("/") else [run]
+        segments = run.split("/") if _PATH_START.match(run) else [run]
         for number, segment in enumerate(segments):
             is_visible = not segment or (_is_ordinary(segment) and not _SECRET_LABEL.search(previous))
             yield _Word(segment, "/" if number else " ", source, is_visible)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import platform
 import re
 import threading
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
@@ -102,7 +103,7 @@ class Transcript:
         self._named_fields = set(_named_fields(settings))
         self._request, self._is_request_omitted = "", False
         self._latest.clear()
-        self.note("driver", driver, data=settings)
+        self._record(_NOTE, ("driver", driver), settings, are_settings=True)
 
     def sent(self, *summary: object, data: object = None) -> None:
         """Record a request, before it is sent."""
@@ -122,10 +123,12 @@ class Transcript:
             self._write_repeats()
             self._log = None
 
-    def _record(self, mark: str, summary: tuple[object, ...], data: object) -> None:
+    def _record(self, mark: str, summary: tuple[object, ...], data: object, *, are_settings: bool = False) -> None:
         if self._log is None:
             return
-        entry = f"{mark} {self._render(summary, data, is_from_device=mark == _RECEIVED)}"
+        pieces = [piece for part in summary if part != "" for piece in ((_VALUE, str(part)), (_SYNTAX, " "))]
+        pieces += self._outline(data, shows_text=mark != _RECEIVED) if data is not None else []
+        entry = f"{mark} {self._render(pieces, are_settings=are_settings)}"
         with self._lock:
             self._entries_left -= 1
             self._characters_left -= 0 if self._is_repeated(mark, entry) else self._write_entry(mark, entry)
@@ -165,19 +168,19 @@ class Transcript:
             self._log.flush()
         return len(line)
 
-    def _render(self, summary: tuple[object, ...], data: object, *, is_from_device: bool) -> str:
-        pieces: list[_Piece] = []
-        for depth in range(_MAX_DEPTH, 0, -1) if data is not None else ():
-            pieces = list(islice(self._pieces(data, depth, shows_text=not is_from_device), _MAX_PIECES))
+    def _outline(self, data: object, *, shows_text: bool) -> list[_Piece]:
+        """Return the pieces of as many levels of `data` as fit into an entry."""
+        for depth in range(_MAX_DEPTH, 0, -1):
+            pieces = list(islice(self._pieces(data, depth, shows_text=shows_text), _MAX_PIECES))
             length = sum(min(len(text), _MAX_VALUE_LENGTH) for _, text in pieces)
             if len(pieces) < _MAX_PIECES and length <= _MAX_REPLY_LENGTH:
                 break
-        pieces[:0] = [piece for part in summary if part != "" for piece in ((_VALUE, str(part)), (_SYNTAX, " "))]
+        return pieces
+
+    def _render(self, pieces: list[_Piece], *, are_settings: bool) -> str:
+        clean = partial(self._redactor.clean, are_settings=are_settings)
         # Names are cleaned apart from values, so that a secret that is split across values is still found.
-        cleaned = {
-            kind: iter(self._redactor.clean([text for other, text in pieces if other == kind]))
-            for kind in (_NAME, _VALUE)
-        }
+        cleaned = {kind: iter(clean([text for other, text in pieces if other == kind])) for kind in (_NAME, _VALUE)}
         line = "".join(text if kind == _SYNTAX else _shorten(next(cleaned[kind])) for kind, text in pieces)
         return _shorten(line.rstrip(), _MAX_ENTRY_LENGTH)
 
@@ -193,7 +196,7 @@ class Transcript:
                 yield _SYNTAX, ", " if number else ""
                 if is_object:
                     yield from ((_NAME, str(name)), (_SYNTAX, ": "))
-                if _SECRET_FIELD.search(str(name)[:_MAX_VALUE_LENGTH]):
+                if not isinstance(item, bool) and _SECRET_FIELD.search(str(name)[:_MAX_VALUE_LENGTH]):
                     yield _SYNTAX, REDACTED
                 else:
                     shows_item = shows_text and name not in _FREE_TEXT_SETTINGS

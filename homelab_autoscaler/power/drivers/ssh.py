@@ -262,6 +262,8 @@ class _LoginRecorder(asyncssh.SSHClient):
         if isinstance(exc, asyncssh.Error):
             # If no algorithm matches, the reason lists ours first, and then those of the server.
             self._record(re.sub(r", sent .* and received", ", the server has", exc.reason).replace(",", ", "))
+        elif exc is not None:
+            self._record(describe_error(exc))
 
     def _record(self, result: str) -> None:
         connection = self._connection

@@ -72,6 +72,13 @@ def test_settings_are_shown_without_a_password_that_the_user_wrote_into_them():
     assert rendered(settings, Recording.note) == '{broker: "mqtt://nas:1883", command: "...", body: "..."}'
 
 
+def test_setting_is_withheld_only_if_it_contains_a_whole_password():
+    transcript = Recording()
+    transcript.start_step("mqtt", {"stateTopic": "zigbee2mqtt/calv/0x00158d01", "queryTopic": "get/calvin"})
+    (entry,) = transcript.entries()
+    assert entry == '* driver mqtt {stateTopic: "zigbee2mqtt/calv/[redacted]", queryTopic: "[withheld]"}'
+
+
 def test_field_that_the_slot_names_is_shown():
     transcript = Recording()
     transcript.start_step("http", {"status": {"field": "nodes.0.first"}})
