@@ -10,8 +10,9 @@ from __future__ import annotations
 import platform
 import re
 import threading
+from bisect import bisect
 from functools import partial
-from itertools import islice
+from itertools import accumulate, islice
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler import package_version
@@ -59,7 +60,7 @@ _STATE_WORD: Final = re.compile(
 )
 _FREE_TEXT_SETTINGS: Final = frozenset({"command", "headers", "body"})
 """Users sometimes write a password into these settings instead of a Secret, so they are treated like a reply."""
-_URL: Final = re.compile(r"((?:https?|mqtts?)://)(?:.*@)?(.*)")
+_URL: Final = re.compile(r"((?:https?|mqtts?)://)(?:.*@)?(.*)", re.DOTALL)
 """The scheme, and what follows the login."""
 
 
@@ -170,12 +171,15 @@ class Transcript:
 
     def _outline(self, data: object, *, shows_text: bool) -> list[_Piece]:
         """Return the pieces of as many levels of `data` as fit into an entry."""
+        shortened: list[_Piece] = []
         for depth in range(_MAX_DEPTH, 0, -1):
             pieces = list(islice(self._pieces(data, depth, shows_text=shows_text), _MAX_PIECES))
-            length = sum(min(len(text), _MAX_VALUE_LENGTH) for _, text in pieces)
-            if len(pieces) < _MAX_PIECES and length <= _MAX_REPLY_LENGTH:
-                break
-        return pieces
+            ends = list(accumulate(min(len(text), _MAX_VALUE_LENGTH) for _, text in pieces))
+            fitting = bisect(ends, _MAX_REPLY_LENGTH)
+            if fitting == len(pieces) < _MAX_PIECES:
+                return pieces
+            shortened = pieces[:fitting]
+        return [*shortened, (_SYNTAX, " ...")]
 
     def _render(self, pieces: list[_Piece], *, are_settings: bool) -> str:
         clean = partial(self._redactor.clean, are_settings=are_settings)

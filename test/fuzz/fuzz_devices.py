@@ -1,5 +1,6 @@
 """Fuzz functions for the replies of power devices. `fuzz_table.py` lists them."""
 
+import io
 import socket
 from contextlib import ExitStack, closing, suppress
 from itertools import cycle
@@ -19,6 +20,7 @@ _MAX_REQUESTS = 100
 class _Context(DriverContext):
     def __init__(self):
         super().__init__((), SimpleNamespace(monotonic=lambda: 0.0, wait=lambda _: None))
+        self.transcript.start(io.StringIO())
 
     def _read_secret(self, name, key):
         return b"secret"

@@ -255,7 +255,7 @@ def execute_request(request, context):
     password = context.secret("device", "password")
     print(password)
     os.write(2, password.encode())
-    os.system(f"cat {context.secret_file('device', 'password')}")
+    os.system("cat $HOMELAB_POWER_SECRETS/password")
     logging.warning("login with %r", password)
     thread = threading.Thread(target=int, args=(password,))
     thread.start()

@@ -92,6 +92,13 @@ def test_large_reply_loses_its_deepest_levels_first():
     assert text.endswith('Actions: {Reset: {AllowableValues: ["On"]}}, PowerState: "Off"}')
 
 
+@pytest.mark.requirement("SEC-702")
+@pytest.mark.timeout(30)
+def test_huge_values_are_shortened():
+    reply = {"target": f"http://{'@' * 200_000}\n"} | {f"message{number}": "word " * 60 for number in range(120)}
+    assert len(rendered(reply)) < 8000
+
+
 def test_repeated_polls_are_counted_and_every_change_is_shown():
     transcript = Recording()
     for state in ("on", "on", "on", "off", "on", "on"):
