@@ -9,7 +9,6 @@ from __future__ import annotations
 import math
 import struct
 import time
-from contextlib import suppress
 from typing import Any, Final, cast
 
 from pyghmi.exceptions import PyghmiException
@@ -47,8 +46,6 @@ _INSUFFICIENT_PRIVILEGE: Final = 0xD4
 _LOGIN_ERROR_TEXTS: Final = ("incorrect password", "unauthorized", "invalid role", "username", "wrong kg")
 _NO_FREE_SESSION_TEXT: Final = "insufficient resources"
 _BUSY_TEXTS: Final = ("busy", "in progress", "update mode")
-_PACKET_ERRORS: Final = (TypeError, IndexError, struct.error)
-"""What pyghmi raises for an unexpected or short packet, and before it starts an IPMI 1.5 login."""
 
 # Seconds before pyghmi sends a request again. A slow BMC executes every copy. But a long wait is no default, because
 # pyghmi can overlook a very fast reply until the wait has ended.
@@ -70,7 +67,7 @@ class IpmiDriver(Driver):
         # Pass the credentials as bytes. With str, pyghmi keeps a closed session in its cache and reuses it.
         self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
         self._client: Any = None  # pyghmi has no type hints.
-        self._fastest_reply = math.inf
+        self._fastest_read = math.inf
         self._resend_after = _FIRST_RESEND_AFTER
         self._login_timeouts = 0
         self._has_logged_in = False
@@ -119,7 +116,8 @@ class IpmiDriver(Driver):
                 failure = self._log_in()
             except (PyghmiException, OSError) as error:
                 failure = str(error)
-            except _PACKET_ERRORS:
+            except (TypeError, IndexError, struct.error):
+                # pyghmi raises TypeError before it starts an IPMI 1.5 login, and the others for a short packet.
                 raise CredentialsError(
                     f"the BMC at {self._settings.address} offers no valid IPMI 2.0 login. Enable RMCP+ in the BMC"
                 ) from None
@@ -142,14 +140,14 @@ class IpmiDriver(Driver):
         while not results and not client.ipmi_session.broken and time.monotonic() < deadline:
             self.context.raise_if_stopped()
             time.sleep(_LOGIN_PAUSES[self._login_timeouts % len(_LOGIN_PAUSES)])
-            with suppress(*(_PACKET_ERRORS if self._login_timeouts else ())):  # A late reply to an earlier attempt.
-                Command.wait_for_rsp(1)
+            Command.wait_for_rsp(1)
         if results and "error" not in results[0]:
             self._client, self._has_logged_in = client, True
             return ""
         failure = str(results[0]["error"]) if results else "timeout"
         if failure in {"timeout", "Session failed to initialize"}:
             self._login_timeouts += 1
+            self.context.clock.wait(max(_LOGIN_PAUSES))  # In the next login, a late reply looks like a wrong password.
             return "timeout"
         return failure
 
@@ -182,12 +180,13 @@ class IpmiDriver(Driver):
         received = [f"{byte:#04x}" for byte in response.get("data", ())]
         self.context.transcript.received("completion code", f"{code:#04x}", detail or "", data={"value": received})
         if not code and not detail:
-            self._fastest_reply = min(self._fastest_reply, time.monotonic() - sent_at)
-            self._resend_after = min(1 + 2 * self._fastest_reply, _MAX_RESEND_AFTER)
+            if is_read:
+                self._fastest_read = min(self._fastest_read, time.monotonic() - sent_at)
+                self._resend_after = min(1 + 2 * self._fastest_read, _MAX_RESEND_AFTER)
             return response
         if code > 0xFF:  # Completion codes are one byte, so this is not a response from the BMC.
             self._client = None  # The next request logs in again.
-            self._resend_after = _MAX_RESEND_AFTER
+            self._fastest_read, self._resend_after = math.inf, _MAX_RESEND_AFTER
             # A power command may have arrived even though its response did not.
             error_class = ConnectError if is_read else UnconfirmedError
             raise error_class(f"the BMC at {self._settings.address} stopped responding ({detail})")

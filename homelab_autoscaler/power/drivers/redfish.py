@@ -159,7 +159,8 @@ class RedfishDriver(Driver):
             raise CommandRejectedError("the BMC offers no power control of this system. Use another driver")
         allowed = self._allowed_reset_types(action)
         for reset_type in reset_types:
-            if allowed and reset_type not in allowed:
+            # Some Supermicro firmware lists "GracefulShutdownGracefulRestart".
+            if allowed and not any(json_text(name).startswith(reset_type) for name in allowed):
                 continue
             self._last_reset_type = reset_type
             if reset_type == _PUSH_BUTTON and _power_state(system) is not button_state:

@@ -11,6 +11,7 @@ from devices.ipmi import IpmiBmc
 from devices.scripted import ipmi_bmc, serving
 from driver_pages import PageCommand, PageSlot, run_shell
 
+from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import Action
 
@@ -65,6 +66,7 @@ def test_login_succeeds_if_every_reply_takes_three_seconds(runner, tmp_path):
         time.sleep(3)
         request[1].sendto(reply, client)
 
+    runner.clock = run.JobClock()
     with ipmi_bmc([]) as port, serving(socketserver.ThreadingUDPServer, delay) as slow_port:
         code = runner.switch(IpmiBmc(tmp_path), Action.QUERY, {"username": "a", "password": PASSWORD}, port=slow_port)
     assert code is ExitCode.DONE, runner.messages

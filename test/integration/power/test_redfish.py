@@ -107,6 +107,13 @@ def test_reset_type_that_the_bmc_rejects_counts_as_unsupported(runner, bmc, refu
     assert bmc.reset_types == ["GracefulShutdown", *expected]
 
 
+def test_supermicro_list_with_a_missing_comma_still_offers_a_graceful_shutdown(runner, bmc):
+    """This list is in a recording of a SYS-510T in https://github.com/bmc-toolbox/bmclib."""
+    bmc.machine.on, bmc.resets = True, ("On", "ForceOff", "GracefulShutdownGracefulRestart")
+    assert runner.switch(bmc, Action.OFF, hardIfNoSoft=True) is ExitCode.DONE, runner.messages
+    assert bmc.reset_types == ["GracefulShutdown"]
+
+
 def test_missing_action_info_does_not_prevent_a_command(runner, bmc):
     bmc.replies = {SYSTEM: [system("Off", **{"@Redfish.ActionInfo": "/missing"})] * 5}
     assert runner.switch(bmc, Action.ON) is ExitCode.DONE, runner.messages
