@@ -47,9 +47,11 @@ _SECRET_FIELD: Final = re.compile(
     r"|(?i:key|keys|user|username)[0-9]*$|(?i:(?<![a-z])(?:pin|pw|sid|lat|lon|lng|otp|auth)(?![a-z]))|P(?:in|IN)(?![a-z])"
 )
 """Nothing below a field with such a name is shown."""
+_LABEL_FIELDS: Final = ("name", "Name", "key", "Key", "id")
+"""In a list of settings, such a field names the value next to it."""
 _USEFUL_FIELD: Final = re.compile(
     r"(?i)stat(?:e|us)$|power|watt|energy|unit|health|allow|type|class|version|firmware|^(?:fw|ver|app|gen)(?:_id)?$"
-    r"|model|vendor|manufacturer|product|hardware|message|error|reason|resolution|severity|warning|fault|^detail$"
+    r"|model|vendor|manufacturer|product|hardware|message|error|reason|resolution|severity|warning|^fault|^detail$"
     r"|^(?:text|value|code|result|(?-i:Command)|source|lock|target|server|location|retry-after|content-encoding)$"
     r"|@odata|@redfish|^entity_id$|^last_"
 )
@@ -190,7 +192,13 @@ class Transcript:
 
     def _pieces(self, value: object, depth: int, *, shows_text: bool, field: str = "") -> Iterator[_Piece]:
         """Yield a value in a notation like JSON. `field` is the name of the field that holds it."""
-        if isinstance(value, dict | list | tuple):
+        if (
+            isinstance(value, dict)
+            and {"value", "Value"} & value.keys()
+            and any(_names_a_secret(value.get(name, "")) for name in _LABEL_FIELDS)
+        ):
+            yield _SYNTAX, REDACTED
+        elif isinstance(value, dict | list | tuple):
             is_object = isinstance(value, dict)
             list_limit = _MAX_LIST_OBJECTS if isinstance(next(iter(value), None), dict) else _MAX_LIST_ITEMS
             limit = (_MAX_FIELDS if is_object else list_limit) if depth else 0
@@ -200,7 +208,7 @@ class Transcript:
                 yield _SYNTAX, ", " if number else ""
                 if is_object:
                     yield from ((_NAME, str(name)), (_SYNTAX, ": "))
-                if not isinstance(item, bool) and _SECRET_FIELD.search(str(name)[:_MAX_VALUE_LENGTH]):
+                if not isinstance(item, bool) and _names_a_secret(name):
                     yield _SYNTAX, REDACTED
                 else:
                     shows_item = shows_text and name not in _FREE_TEXT_SETTINGS
@@ -221,6 +229,10 @@ class Transcript:
             yield from ((_SYNTAX, f'"{prefix}'), (_VALUE, text), (_SYNTAX, '"'))
         else:
             yield _SYNTAX, '"..."'
+
+
+def _names_a_secret(name: object) -> bool:
+    return isinstance(name, str) and bool(_SECRET_FIELD.search(name[:_MAX_VALUE_LENGTH]))
 
 
 def _named_fields(settings: dict[str, object]) -> Iterator[str]:

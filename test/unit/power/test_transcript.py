@@ -51,6 +51,8 @@ def test_nothing_below_a_field_that_names_a_secret_is_shown(field):
         {"unexpected": "4711"},
         {"message": "new password: sunshine"},
         {"message": "token = sunshine"},
+        [{"Name": "WifiPassword", "Value": "sunshine"}],
+        {"default": "sunshine"},
         {"Location": "/login?next=sunshine"},
         {"entity_picture": "/api/camera_proxy/camera.door?token=sunshine"},
         {"state": "cal", "status": "vin"},
