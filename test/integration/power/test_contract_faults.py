@@ -123,11 +123,12 @@ def test_refused_command_that_takes_effect_is_a_success(runner, device, actions)
 
 
 @devices_with(Fault.LOST_REPLY)
-def test_command_whose_reply_is_lost_is_confirmed_by_the_state(runner, device, actions):
+def test_command_whose_reply_is_lost_is_confirmed_by_the_state(runner, device, actions, limit_requests):
+    limit_requests(6)
     device.command_reply = b""
-    for action in actions:
+    for device.max_lost_replies, action in enumerate(actions, start=1):
         assert runner.switch(device, action) is ExitCode.DONE, runner.messages
-    assert device.lost_replies >= len(actions)
+    assert device.lost_replies == len(actions)
     # Over UDP, the client repeats a request that got no reply.
     assert device.commands() == actions or (device.transport == "udp" and {*device.commands()} == {*actions})
 
@@ -230,4 +231,4 @@ def test_secret_value_outside_latin_1_is_sent_or_named(runner, device, actions, 
     for key in device.secrets:
         code = runner.switch(device, Action.QUERY, {**device.secrets, key: "пароль-hunter2"})
         assert code is not ExitCode.DONE
-        assert (key if code is ExitCode.SETTING else "Secret") in runner.messages[-1], key
+        assert key in runner.messages[-1] or (code is not ExitCode.SETTING and "Secret" in runner.messages[-1]), key

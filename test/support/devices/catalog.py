@@ -9,12 +9,11 @@ from devices.http_apis import EspHomeButton, EspHomePlug, Nginx
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.openssh import OpenSshMachine
-from devices.proxmox import Proxmox
-from devices.snmp import Pdu, PoeSwitch
+from devices.snmp import LiebertPdu, Pdu, PoeSwitch
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
-REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu, PoeSwitch]
+REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu, PoeSwitch, LiebertPdu]
 """These need real servers from Debian packages, which `make test-partners` installs."""
 DEVICES = [
     ShellyGen1,

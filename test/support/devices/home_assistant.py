@@ -88,6 +88,7 @@ class HomeAssistant(HttpDevice):
 class HomeAssistantButton(HomeAssistant):
     """The machine's power button, with a sensor on its power LED."""
 
+    has_button = True
     immune_to = {Fault.TRANSITION: "an LED is on or off", Fault.WRONG_METER: "a button removes no power"}  # noqa: RUF012
 
     def settings(self):

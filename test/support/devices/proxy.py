@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import math
 import re
 import select
 import socket
@@ -25,6 +26,7 @@ class FaultProxy:
         delays: The seconds by which each of the next replies is delayed.
         command_reply: If not None, it replaces the first reply after each command, and the connection is then closed.
         lost_replies: The number of replies that were replaced.
+        max_lost_replies: No reply is replaced beyond this number.
     """
 
     def __init__(self, device):
@@ -33,6 +35,7 @@ class FaultProxy:
         self.failures = self.lost_replies = self._commands_seen = 0
         self.delays = iter(())
         self.command_reply = None
+        self.max_lost_replies = math.inf
         self._is_udp = device.transport == "udp"
         self._stopping = threading.Event()
         self._threads = []
@@ -87,9 +90,9 @@ class FaultProxy:
     def _replaces_reply(self):
         """Delay a reply. Return whether `command_reply` replaces it."""
         self._stopping.wait(next(self.delays, 0))
-        if self.command_reply is None or len(self._device.commands()) == self._commands_seen:
+        seen, self._commands_seen = self._commands_seen, len(self._device.commands())
+        if self.command_reply is None or seen == self._commands_seen or self.lost_replies >= self.max_lost_replies:
             return False
-        self._commands_seen = len(self._device.commands())
         self.lost_replies += 1
         return True
 

@@ -62,6 +62,7 @@ class Pdu(Device):
 
     def __enter__(self):
         values_port = self._cleanup.enter_context(serving(socketserver.ThreadingTCPServer, self._serve_values))
+        self._cleanup.callback(self._end_scripts)
         script, config = self.folder / "values.sh", self.folder / "snmpd.conf"
         script.write_text(f"exec 3<>/dev/tcp/127.0.0.1/{values_port}\ncat <&0 >&3 &\ncat <&3\nkill $!\n")
         name, auth_password, priv_password = self.user.values()
@@ -89,6 +90,8 @@ class Pdu(Device):
     def _serve_values(self, connection, _client):
         """Speak the `pass_persist` protocol of snmpd.conf(5)."""
         self._connections.append(connection)
+        if self._has_stopped:
+            return
         with contextlib.suppress(OSError, StopIteration), connection.makefile() as stream:
             lines = filter(None, map(str.strip, stream))
             for request in lines:
@@ -172,6 +175,10 @@ class LiebertPdu(Pdu):
     """A unit without a profile, whose states differ from its commands. The OIDs are those of fence_emerson."""
 
     profile = "custom"
+    immune_to = Pdu.immune_to | {
+        Fault.TRANSITION: "a custom profile has only an on and an off value",
+        Fault.WRONG_METER: "this unit has no meter",
+    }
     STATES = MappingProxyType({"on": 2, "off": 1})
     STATE = "1.3.6.1.4.1.476.1.42.3.8.50.20.1.95.1.1.3"
     COMMAND = "1.3.6.1.4.1.476.1.42.3.8.50.20.1.100.1.1.3"

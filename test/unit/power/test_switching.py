@@ -324,7 +324,7 @@ def test_toggle_is_not_sent_unless_the_state_is_known(device, state):
 
 def test_command_can_teach_a_device_its_state_but_a_probe_fails_without_one(device):
     device.power = DeviceState.UNKNOWN
-    with pytest.raises(BusyError, match="unknown"):
+    with pytest.raises(BusyError, match="does not know"):
         PowerSwitcher(device, 100).read_state(ForceOffPolicy())
     assert "powered on" in power_on(device)
 
