@@ -78,7 +78,7 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
 	@for suite in test test-slow test-exhaustive test-cluster test-partners test-chart test-security test-web-ui \
 		test-monitoring test-kinds test-runtime test-newest-python test-home-assistant; \
-		do $(MAKE) --no-print-directory $$suite || exit; done
+		do $(MAKE) --no-print-directory $$suite PARTNERS=partners || exit; done
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
@@ -168,11 +168,12 @@ TALOS := $(abspath $(VENV))/talos
 servers: $(TEST_ENV)
 	@dpkg -s $(SERVERS) >/dev/null 2>&1 || $(call apt,$(SERVERS))
 
+PARTNERS ?= partners and not exhaustive
 .PHONY: test-partners
 test-partners: servers ## Test the power drivers against real servers (needs root and micromamba)
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
 		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
-	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m partners test/integration/power
+	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m '$(PARTNERS)' test/integration/power
 
 REAL := $(abspath $(VENV))/control-plane
 HELM := $(abspath $(VENV))/helm

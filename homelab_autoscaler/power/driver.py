@@ -113,13 +113,7 @@ class NotSupportedError(CommandRejectedError):
 
 
 class BusyError(CommandRejectedError):
-    """The device is busy. The request is repeated while the Job has time.
-
-    Attributes:
-        retry_after: Seconds for which the device asked not to be contacted.
-    """
-
-    retry_after = 0.0
+    """The device is busy. The request is repeated while the Job has time."""
 
 
 class UnavailableError(BusyError):
@@ -170,6 +164,7 @@ class DriverContext:
 
     Attributes:
         deadline: The monotonic time by which the current step must have a result.
+        quiet_until: The monotonic time before which the step's device asked not to be contacted.
         command_sent: Whether a command may have reached a device.
         was_already_on: Whether a power-on succeeded without sending a command.
         reported_state: The power state that the last device reported.
@@ -184,6 +179,7 @@ class DriverContext:
         self.job_name = job_name
         self.clock = clock
         self.deadline = clock.monotonic() + _DEFAULT_TIMEOUT
+        self.quiet_until = 0.0
         self.command_sent = False
         self._command_delivered = False
         self.was_already_on = False

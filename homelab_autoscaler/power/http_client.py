@@ -293,6 +293,8 @@ class DeviceClient:
     def _send(self, request: requests.Request, path: str, *, command: bool) -> requests.Response:
         if not path.startswith("/"):
             raise CommandRejectedError(f"{self._address} refers to another host, so no request was sent. Check address")
+        if self._context.clock.monotonic() < self._context.quiet_until:
+            raise BusyError(f"{self._address} is busy and asked for a pause. Increase timeoutSeconds")
         request.url = self._address + path
         # If a reused connection turned out to be closed, it would be unknown whether the command arrived.
         self._adapter.reuse_connections = not command
@@ -367,7 +369,8 @@ def parse_response(address: str, response: requests.Response, context: DriverCon
     )
     if isinstance(error, BusyError):
         with suppress(HTTPError, ValueError, OverflowError):  # The header is missing or malformed.
-            error.retry_after = Retry().parse_retry_after(response.headers.get("Retry-After", ""))
+            seconds = Retry().parse_retry_after(response.headers.get("Retry-After", ""))
+            context.quiet_until = context.clock.monotonic() + seconds
     raise error
 
 

@@ -134,13 +134,10 @@ class RelaySwitcher(PowerSwitcher):
             raise CommandRejectedError("the relay was not toggled, because its state changed in the meantime")
 
     def _draw(self) -> PowerDraw | None:
-        if self._clock.monotonic() < self._quiet_until:
-            return None
         self._meter_error = None
         try:
             return self._driver.watts()
         except (ConnectError, CommandRejectedError, UnconfirmedError) as error:
-            self._note_retry_after(error)
             self._meter_error = error
             return None
 

@@ -177,7 +177,7 @@ class SnmpClient:
 def _login(settings: Snmp, context: DriverContext) -> Any:
     name, version = settings.secret_name, settings.version
     if version is None:
-        has_community = context.optional_secret(name, "community") is not None
+        has_community = context.has_secret(name, "community")
         version = "v2c" if has_community and context.optional_secret(name, "authPassword") is None else "v3"
     if version != "v3":
         context.transcript.note("SNMP", version)

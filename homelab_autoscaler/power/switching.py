@@ -69,8 +69,7 @@ class PowerSwitcher:
         self._clock = driver.context.clock
         self._deadline = driver.context.deadline = deadline
         self._poll_interval = _FIRST_POLL_INTERVAL
-        self._quiet_until = -math.inf
-        """The time before which the device asked not to be contacted."""
+        driver.context.quiet_until = 0.0
         self._state: DeviceState | None = None
         """The latest reading since the last command."""
         self._state_since = self._state_read_at = 0.0
@@ -235,7 +234,6 @@ class PowerSwitcher:
         except (CommandFailedError, SettingError):
             raise
         except PowerError as error:
-            self._note_retry_after(error)
             return error
         return None
 
@@ -319,7 +317,6 @@ class PowerSwitcher:
             state = self._driver.read()
         except Exception as error:
             self._driver.context.transcript.note("read failed:", type(error).__name__)
-            self._note_retry_after(error)
             if self._state is DeviceState.NO_RESPONSE:
                 self._state = None  # An error, such as a refused connection, is a response.
             raise
@@ -351,16 +348,12 @@ class PowerSwitcher:
             return "the power state has not settled"
         return f"the machine is still {state}"
 
-    def _note_retry_after(self, error: Exception) -> None:
-        if isinstance(error, BusyError):
-            self._quiet_until = self._clock.monotonic() + error.retry_after
-
     def _is_out_of_time(self) -> bool:
-        return max(self._clock.monotonic(), self._quiet_until) >= self._deadline
+        return max(self._clock.monotonic(), self._driver.context.quiet_until) >= self._deadline
 
     def _pause(self) -> None:
         """Wait before the next poll, with exponential backoff."""
-        self._clock.wait(max(self._poll_interval, self._quiet_until - self._clock.monotonic()))
+        self._clock.wait(max(self._poll_interval, self._driver.context.quiet_until - self._clock.monotonic()))
         self._poll_interval = min(POLL_INTERVAL, self._poll_interval * 2)
 
 

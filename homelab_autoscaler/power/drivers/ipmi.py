@@ -29,6 +29,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 
+_MAX_USER_BYTES: Final = 16
 _NETFN_CHASSIS: Final = 0
 """The IPMI "network function", or command group, of the next two commands."""
 _GET_CHASSIS_STATUS: Final = 1
@@ -65,7 +66,10 @@ class IpmiDriver(Driver):
         super().__init__(settings, context)
         self._settings = settings
         # Pass the credentials as bytes. With str, pyghmi keeps a closed session in its cache and reuses it.
-        self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
+        self._login = (
+            context.parse_secret(settings.secret_name, "username", _user, f"one line of at most {_MAX_USER_BYTES} bytes"),
+            context.secret(settings.secret_name, "password").encode(),
+        )
         self._client: Any = None  # pyghmi has no type hints.
         self._fastest_read = math.inf
         self._resend_after = _FIRST_RESEND_AFTER
@@ -191,6 +195,12 @@ class IpmiDriver(Driver):
             error_class = ConnectError if is_read else UnconfirmedError
             raise error_class(f"the BMC at {self._settings.address} stopped responding ({detail})")
         raise _completion_error(code, detail or hex(code), is_read=is_read)
+
+
+def _user(text: str) -> bytes:
+    if len(user := text.encode()) > _MAX_USER_BYTES or not text.isprintable():
+        raise ValueError
+    return user
 
 
 def _completion_error(code: int, detail: str, *, is_read: bool) -> PowerError:

@@ -141,11 +141,8 @@ class ProxmoxDriver(Driver):
 
     def _read_guest(self) -> dict[str, Any]:
         if self._location:
-            try:
+            with suppress(CommandRejectedError):
                 return self._get_data(self._node_path(_STATUS_PATH, "current"))
-            except CommandRejectedError as error:
-                if isinstance(error, BusyError) and error.retry_after:
-                    raise
             self._location = None  # The guest may have moved, possibly because its node is down.
         path = self._node_path(_STATUS_PATH, "current")
         try:

@@ -95,3 +95,4 @@ def test_driver_quotes_nothing_from_a_device_that_echoes_its_credentials(runner,
             for action in (Action.QUERY, Action.OFF if device.off_only else Action.ON):
                 runner.switch(device, action)
                 assert leaked(runner.messages[-1] + transcript.getvalue()) == [], device.place
+                assert "of Secret" not in runner.messages[-1], "the credentials were never sent"

@@ -25,7 +25,8 @@ tested_faults = set()
 def devices_with(fault=None, base=object):
     """Run a test with each device that can have the fault. CI runs a sample, and the exhaustive suite the rest."""
     tested_faults.add(fault)
-    cases = [as_case(kind) for kind in DEVICES if fault not in kind.immune_to and issubclass(kind, base)]
+    marks = [] if fault is Fault.WRONG_STATE else [pytest.mark.exhaustive]  # Real servers need real timeouts.
+    cases = [as_case(kind, *marks) for kind in DEVICES if fault not in kind.immune_to and issubclass(kind, base)]
     return lambda test: pytest.mark.matrix(short=2)(pytest.mark.parametrize("device", cases, indirect=True)(test))
 
 

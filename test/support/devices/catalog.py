@@ -9,6 +9,7 @@ from devices.http_apis import EspHomeButton, EspHomePlug, Nginx
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.openssh import OpenSshMachine
+from devices.proxmox import Proxmox
 from devices.snmp import LiebertPdu, Pdu, PoeSwitch
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
@@ -32,6 +33,7 @@ DEVICES = [
 ]
 
 
-def as_case(kind):
-    """Return a device class as a test parameter."""
-    return pytest.param(kind, id=kind.__name__, marks=[pytest.mark.partners] if kind in REAL_SERVERS else [])
+def as_case(kind, *server_marks):
+    """Return a device class as a test parameter. `server_marks` apply only to a real server."""
+    marks = [pytest.mark.partners, *server_marks] if kind in REAL_SERVERS else []
+    return pytest.param(kind, id=kind.__name__, marks=marks)

@@ -117,7 +117,7 @@ class EchoingAmt(amt.Amt):
 
     def __init__(self, folder):
         super().__init__(folder)
-        self.secrets = {key: CANARIES[key] for key in self.secrets}
+        self.secrets = {"username": "Uy6n&e", "password": CANARIES["password"]}  # Digest needs an ASCII user.
 
     def challenge(self, request, method, path, query):
         self.text = echo(*request.headers.values(), *self.secrets.values())

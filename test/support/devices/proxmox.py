@@ -6,6 +6,7 @@ import time
 from dataclasses import dataclass
 from urllib.parse import unquote
 
+from devices.base import NOT_A_RELAY
 from devices.http import PASSWORD, HttpDevice
 
 _GUEST_PATH = re.compile(r"/api2/json/nodes/([^/]+)/(\w+/\d+|tasks)/(.+)")
@@ -34,6 +35,7 @@ class Proxmox(HttpDevice):
     """
 
     driver = "proxmox"
+    immune_to = NOT_A_RELAY
     token = "root@pam!autoscaler"
 
     def __init__(self, folder):

@@ -62,7 +62,6 @@ class Pdu(Device):
 
     def __enter__(self):
         values_port = self._cleanup.enter_context(serving(socketserver.ThreadingTCPServer, self._serve_values))
-        self._cleanup.callback(self._end_scripts)
         script, config = self.folder / "values.sh", self.folder / "snmpd.conf"
         script.write_text(f"exec 3<>/dev/tcp/127.0.0.1/{values_port}\ncat <&0 >&3 &\ncat <&3\nkill $!\n")
         name, auth_password, priv_password = self.user.values()
@@ -90,8 +89,6 @@ class Pdu(Device):
     def _serve_values(self, connection, _client):
         """Speak the `pass_persist` protocol of snmpd.conf(5)."""
         self._connections.append(connection)
-        if self._has_stopped:
-            return
         with contextlib.suppress(OSError, StopIteration), connection.makefile() as stream:
             lines = filter(None, map(str.strip, stream))
             for request in lines:

@@ -74,7 +74,6 @@ class ScriptedDevice(Driver):
     executed: list = field(default_factory=list)
     violations: list = field(default_factory=list)
     changed_at: float = 0.0
-    quiet_until: float = 0.0
     was_wrong: bool = False
     has_unknown_result: bool = False
 
@@ -91,7 +90,7 @@ class ScriptedDevice(Driver):
         return RESULT_OF.get(self._state, self._state) if is_finished else self._state
 
     def read(self):
-        self._require(self.context.clock.now >= self.quiet_until, "read before Retry-After")
+        self._require(self.context.clock.now >= self.context.quiet_until, "read before Retry-After")
         fault = next(self._reads, None)
         if isinstance(fault, type):
             self._fail(fault)
@@ -118,7 +117,7 @@ class ScriptedDevice(Driver):
 
     def _command(self, name, state):
         now = self.context.clock.now
-        self._require(self.quiet_until <= now < self.script.stop_at, "command before Retry-After or after SIGTERM")
+        self._require(self.context.quiet_until <= now < self.script.stop_at, "command before Retry-After or after SIGTERM")
         is_press = self.script.has_button and name != "force"
         self._require(not (is_press and self.has_unknown_result), "the button was pressed again")
         is_executed, error = next(self._commands, (True, None))
@@ -139,8 +138,7 @@ class ScriptedDevice(Driver):
     def _fail(self, kind):
         error = kind("scripted")
         if isinstance(error, BusyError):
-            error.retry_after = RETRY_AFTER
-            self.quiet_until = self.context.clock.now + RETRY_AFTER
+            self.context.quiet_until = self.context.clock.now + RETRY_AFTER
         raise error
 
 
