@@ -67,7 +67,9 @@ class IpmiDriver(Driver):
         self._settings = settings
         # Pass the credentials as bytes. With str, pyghmi keeps a closed session in its cache and reuses it.
         self._login = (
-            context.parse_secret(settings.secret_name, "username", _user, f"one line of at most {_MAX_USER_BYTES} bytes"),
+            context.parse_secret(
+                settings.secret_name, "username", _user, f"one line of at most {_MAX_USER_BYTES} bytes"
+            ),
             context.secret(settings.secret_name, "password").encode(),
         )
         self._client: Any = None  # pyghmi has no type hints.

@@ -103,7 +103,9 @@ class FaultProxy:
     def _forward_stream(self, client):
         with client, contextlib.suppress(OSError):
             if self._fails():
-                select.select([client], [], [], _CONNECT_TIMEOUT)  # `ssl` leaks a socket that is reset before it starts.
+                select.select(
+                    [client], [], [], _CONNECT_TIMEOUT
+                )  # `ssl` leaks a socket that is reset before it starts.
                 client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # Close with a reset.
                 return
             with socket.create_connection((_HOST, self._device.port), _CONNECT_TIMEOUT) as server:

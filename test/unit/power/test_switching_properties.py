@@ -117,7 +117,9 @@ class ScriptedDevice(Driver):
 
     def _command(self, name, state):
         now = self.context.clock.now
-        self._require(self.context.quiet_until <= now < self.script.stop_at, "command before Retry-After or after SIGTERM")
+        self._require(
+            self.context.quiet_until <= now < self.script.stop_at, "command before Retry-After or after SIGTERM"
+        )
         is_press = self.script.has_button and name != "force"
         self._require(not (is_press and self.has_unknown_result), "the button was pressed again")
         is_executed, error = next(self._commands, (True, None))
