@@ -42,8 +42,10 @@ INITIAL_READ_TIMEOUT: Final = 30.0
 """Seconds for which the initial read is retried if the device is unreachable or does not know the state."""
 SETTLE_PERIOD: Final = 1.5
 """Seconds for which all readings must agree before a state is settled. A fast device is read three times in it."""
-REFUSAL_PERIOD: Final = 5.0
+REFUSAL_PERIOD: Final = 10.0
 """Seconds for which the state is read after a refusal, because some devices execute a command that they refuse."""
+TOGGLE_PAUSE: Final = 5.0
+"""Seconds without a change after which a toggle that was refused for now is repeated."""
 REPEAT_PERIOD: Final = 15.0
 """Seconds without a change after which a command with an unknown result is repeated. It doubles each time."""
 NO_RESPONSE_PERIOD: Final = 10.0
@@ -190,8 +192,10 @@ class PowerSwitcher:
         while (error := self._try_command(command)) is not None:
             if isinstance(error, UnconfirmedError):
                 period, repeat_period = repeat_period, repeat_period * 2
+            elif _is_temporary(error):
+                period = TOGGLE_PAUSE if self._driver.is_toggle(command) else 0.0
             else:
-                period = 0.0 if _is_temporary(error) and not self._driver.is_toggle(command) else REFUSAL_PERIOD
+                period = 0.0 if isinstance(error, NotSupportedError) else REFUSAL_PERIOD
             self._poll_interval, pause = pause, min(POLL_INTERVAL, pause * 2)
             if self._took_effect(command, target, error, period):
                 return

@@ -177,7 +177,8 @@ def test_time_for_an_answer_comes_from_the_job(runner, device, actions, limit_re
 @devices_with(Fault.SLOW)
 @pytest.mark.exhaustive
 def test_answer_after_more_than_20_seconds_is_accepted(runner, device, actions, monkeypatch):
-    monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)  # A second attempt would get a fast answer.
+    if device.transport == "tcp":  # A second attempt would get a fast answer. Over UDP, the proxy holds that back too.
+        monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
     device.delays = iter([22])
     assert runner.switch(device, actions[0]) is ExitCode.DONE, runner.messages
 

@@ -193,7 +193,7 @@ def test_credential_errors_during_shutdown_are_ignored(device):
         ("on", BusyError, 109.5, 111),
         ("on", ConnectError, 400, 402),
         ("on", ConnectError, 109.5, 111),
-        ("on", CommandRejectedError, 400, 108.5),
+        ("on", CommandRejectedError, 400, 111.5),
         ("on", CommandFailedError, 400, 101.5),
     ],
 )
