@@ -2,11 +2,13 @@
 
 import itertools
 
+import asyncssh
 import pytest
 from devices.base import Fault
 from devices.catalog import DEVICES, as_case
 from devices.http import HttpDevice
 from devices.proxy import FaultProxy
+from devices.ssh import SshMachine
 
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
@@ -234,3 +236,14 @@ def test_secret_value_outside_latin_1_is_sent_or_named(runner, device, actions, 
         code = runner.switch(device, Action.QUERY, {**device.secrets, key: "пароль-hunter2"})
         assert code is not ExitCode.DONE
         assert key in runner.messages[-1] or (code is not ExitCode.SETTING and "Secret" in runner.messages[-1]), key
+
+
+@pytest.mark.parametrize(
+    ("passphrase", "code"), [("hunter2", ExitCode.DONE), ("hunter3", ExitCode.SETTING), ("", ExitCode.SETTING)]
+)
+def test_encrypted_ssh_key_needs_its_passphrase(runner, tmp_path, passphrase, code):
+    with SshMachine(tmp_path) as device:
+        key = asyncssh.import_private_key(device.secrets["ssh-privatekey"])
+        encrypted = key.export_private_key("openssh", "hunter2", rounds=1, ignore_few_rounds=True).decode()
+        assert runner.switch(device, Action.QUERY, {"ssh-privatekey": encrypted, "passphrase": passphrase}) is code
+    assert code is ExitCode.DONE or 'of Secret "device" is not a private key, or its passphrase' in runner.messages[-1]
