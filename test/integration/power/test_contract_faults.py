@@ -27,7 +27,8 @@ tested_faults = set()
 def devices_with(fault=None, base=object):
     """Run a test with each device that can have the fault. CI runs a sample, and the exhaustive suite the rest."""
     tested_faults.add(fault)
-    marks = [] if fault is Fault.WRONG_STATE else [pytest.mark.exhaustive]  # Real servers need real timeouts.
+    # Real servers need real timeouts. pyghmi takes about a minute to give up a command.
+    marks = [] if fault is Fault.WRONG_STATE else [pytest.mark.exhaustive, pytest.mark.timeout(300)]
     cases = [as_case(kind, *marks) for kind in DEVICES if fault not in kind.immune_to and issubclass(kind, base)]
     return lambda test: pytest.mark.matrix(short=2)(pytest.mark.parametrize("device", cases, indirect=True)(test))
 
