@@ -44,7 +44,8 @@ def test_startup_and_shutdown_are_counted_once_by_leader_only(cluster, metrics):
     assert metrics["group_claims"] == {}
     assert metrics["slot_activations_total"] == {"pool m": 1}
     assert metrics["boot_attempts_total"] == {"pool ready": 1}
-    assert metrics["boot_duration_seconds_sum"] == {"pool": (status.ready_at - status.power_requested_at).seconds}
+    boot_duration = status.ready_at - status.power_requested_at
+    assert metrics["boot_duration_seconds_sum"] == {"pool": boot_duration.total_seconds()}
     assert metrics["drains_total"] == {"pool cleared": 1}
     assert power_job_counts(metrics) == {"pool startup succeeded": 1, "pool shutdown succeeded": 1}
     assert metrics["claims_ended_total"] == {"pool completed NodeDeleted": 1}

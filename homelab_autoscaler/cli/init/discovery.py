@@ -16,7 +16,7 @@ from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.doctor.devices import MAC_ADDRESS
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
-from homelab_autoscaler.power.tls import allow_legacy_tls, unverified_context
+from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_context
 from homelab_autoscaler.provider.template import LABEL_HOSTNAME
 from homelab_autoscaler.runtime import ApiError
 

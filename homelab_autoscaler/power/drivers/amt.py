@@ -23,8 +23,8 @@ from homelab_autoscaler.power.driver import (
     NotSupportedError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.http_client import DeviceClient, parse_response
 from homelab_autoscaler.power.replies import decode_body, explanations, json_field, json_text
+from homelab_autoscaler.power.transport.http_client import DeviceClient, parse_response
 
 _CIM: Final = "http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2"
 _STATUS_CLASS: Final = "CIM_AssociatedPowerManagementService"

@@ -28,9 +28,9 @@ from homelab_autoscaler.power.driver import (
     NoMeterError,
     SettingError,
 )
-from homelab_autoscaler.power.http_client import DeviceClient, parse_response
 from homelab_autoscaler.power.meter import PowerDraw, parse_number
 from homelab_autoscaler.power.replies import json_field, json_text
+from homelab_autoscaler.power.transport.http_client import DeviceClient, parse_response
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -24,10 +24,10 @@ from homelab_autoscaler.power.driver import (
     NoMeterError,
     SettingError,
 )
-from homelab_autoscaler.power.http_client import DeviceClient, parse_response
-from homelab_autoscaler.power.http_login import basic_auth_header
 from homelab_autoscaler.power.meter import PowerDraw, parse_number
 from homelab_autoscaler.power.replies import decode_body, decode_json, explanations, json_text
+from homelab_autoscaler.power.transport.http_client import DeviceClient, parse_response
+from homelab_autoscaler.power.transport.http_login import basic_auth_header
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -28,8 +28,8 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import PowerDraw, parse_number
-from homelab_autoscaler.power.mqtt_client import BrokerClient
 from homelab_autoscaler.power.replies import decode_json, json_text
+from homelab_autoscaler.power.transport.mqtt_client import BrokerClient
 
 if TYPE_CHECKING:
     from collections.abc import Callable

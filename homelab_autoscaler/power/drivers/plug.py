@@ -24,10 +24,10 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.http_client import DeviceClient
-from homelab_autoscaler.power.http_login import WeakLoginError, basic_auth_header
 from homelab_autoscaler.power.meter import PowerDraw, parse_number
 from homelab_autoscaler.power.replies import json_field, json_list, json_text
+from homelab_autoscaler.power.transport.http_client import DeviceClient
+from homelab_autoscaler.power.transport.http_login import WeakLoginError, basic_auth_header
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

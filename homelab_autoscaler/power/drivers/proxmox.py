@@ -26,8 +26,8 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.http_client import DeviceClient
 from homelab_autoscaler.power.replies import json_field, json_list, json_text
+from homelab_autoscaler.power.transport.http_client import DeviceClient
 
 _API: Final = "/api2/json"
 _STATUS_PATH: Final = "{kind}/{vmid}/status/{}"

@@ -20,7 +20,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
 )
 from homelab_autoscaler.power.meter import PowerDraw
-from homelab_autoscaler.power.snmp_client import SnmpClient
+from homelab_autoscaler.power.transport.snmp_client import SnmpClient
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -32,8 +32,8 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.replies import describe_error, is_no_response
-from homelab_autoscaler.power.talos_login import read_login
-from homelab_autoscaler.power.tls import ConnectionLostError, describe_tls, unary_call
+from homelab_autoscaler.power.transport.talos_login import read_login
+from homelab_autoscaler.power.transport.tls import ConnectionLostError, describe_tls, unary_call
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message

@@ -19,13 +19,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.drivers import WakeOnLan
 from homelab_autoscaler.power.driver import ConnectError, DeviceState, Driver, DriverContext, SettingError
-from homelab_autoscaler.power.network import external_interfaces, list_interfaces, lookup_mac
+from homelab_autoscaler.power.transport.network import external_interfaces, list_interfaces, lookup_mac
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from ipaddress import IPv6Interface
 
-    from homelab_autoscaler.power.network import NetworkInterface
+    from homelab_autoscaler.power.transport.network import NetworkInterface
 
 PACKET_COUNT: Final = 3
 """The packet is repeated because a sleeping network card may miss one."""

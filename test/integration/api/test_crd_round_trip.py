@@ -218,6 +218,7 @@ FULL_OBJECTS = [
             ],
             recent_activations=[TIMESTAMP],
             energy=ENERGY_RECORD,
+            meters={"verified": ["0123456789ab"], "withdrawnAt": TIMESTAMP},
             activations_total=7,
             activations_last24_h=1,
             conditions=[CONDITION],

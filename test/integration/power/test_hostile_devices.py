@@ -21,11 +21,11 @@ from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
-from homelab_autoscaler.power import tls
 from homelab_autoscaler.power.driver import ConnectError, CredentialsError, ExitCode, PowerError, UnconfirmedError
 from homelab_autoscaler.power.drivers import driver_class, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
 from homelab_autoscaler.power.request import ENV_MESSAGE, ENV_REQUEST, ENV_SECRETS, Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.transport import tls
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from homelab_autoscaler.runtime.testing import eventually
 

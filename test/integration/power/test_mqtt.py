@@ -12,10 +12,11 @@ from devices.mqtt import MqttPlug, ShellyGen1MqttPlug, ShellyMqttPlug, TasmotaMq
 from devices.ssh import SshMachine
 from driver_pages import PAGES, PageCommand, PageSlot
 
-from homelab_autoscaler.power import mqtt_client, switching
+from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ConnectError, DeviceState, ExitCode, NoMeterError
 from homelab_autoscaler.power.drivers import mqtt
 from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.transport import mqtt_client
 
 pytestmark = pytest.mark.partners
 AVAILABILITY = {"availabilityTopic": f"{MqttPlug.TOPIC}/availability"}

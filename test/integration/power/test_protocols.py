@@ -1,6 +1,7 @@
 """Requests that the drivers send and their handling of each response, checked against scripted loopback servers."""
 
 import contextlib
+import math
 import socket
 import socketserver
 
@@ -16,6 +17,7 @@ from pysnmp.proto.api import v2c
 
 from homelab_autoscaler.power.driver import ExitCode, PowerError
 from homelab_autoscaler.power.drivers import driver_class
+from homelab_autoscaler.power.meter import PowerDraw
 from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime.testing import eventually
 
@@ -103,13 +105,13 @@ ALL_READINGS = "read watts watt_hours"
         (BMC, system(target="http://127.0.0.2/"), "force_off", "CommandRejectedError: refers to another host"),
         (BMC, {**system(), "/1/": {}}, "force_off", "CommandRejectedError: offers no power control"),
         (BMC, button_only("PoweringOff"), "power_off", "BusyError: button was not pressed"),
-        (HOME_ASSISTANT, sensor("0.5", "kW"), ALL_READINGS, ["on", 500, None]),
+        (HOME_ASSISTANT, sensor("0.5", "kW"), ALL_READINGS, ["on", PowerDraw(500, math.inf, ""), None]),
         (HOME_ASSISTANT, sensor("none", "kW"), "watts", [None]),
         (HOME_ASSISTANT, sensor("3", "Wh"), "watt_hours", [3]),
         (HOME_ASSISTANT, sensor("3", "MWh"), "watt_hours", [3_000_000]),
-        (HOME_ASSISTANT, sensor("unavailable"), "read", "ConnectError: s.b is unavailable"),
+        (HOME_ASSISTANT, sensor("unavailable"), "read watts", ["on", None]),
         (HOME_ASSISTANT, {"": (503, "")}, "read", "BusyError: 503"),
-        (("plug", {"kind": "homeassistant", "entity": "s.a"}), sensor("3"), ALL_READINGS, ["on", None, None]),
+        (("plug", {"kind": "homeassistant", "entity": "s.a"}), sensor("3"), "watts", "NoMeterError: powerEntity"),
         (
             ("plug", {"kind": "homeassistant", "entity": "a"}),
             {},

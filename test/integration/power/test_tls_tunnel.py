@@ -12,7 +12,7 @@ from devices.talos import TalosMachine
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import Action
-from homelab_autoscaler.power.tls import ConnectionLostError, unary_call
+from homelab_autoscaler.power.transport.tls import ConnectionLostError, unary_call
 
 EMPTY_SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"
 GOAWAY_FRAME = b"\0\0\x08\x07\0\0\0\0\0" + b"\0" * 8

@@ -17,7 +17,7 @@ from provider_harness import NAMESPACE, serve
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
-from homelab_autoscaler.power.tls import unary_call
+from homelab_autoscaler.power.transport.tls import unary_call
 from homelab_autoscaler.provider.server import ProviderError, ProviderOptions
 from homelab_autoscaler.provider.service import SERVICE_NAME
 from homelab_autoscaler.runtime.certs import KeyPair, create_ca, issue_client_certificate, issue_server_certificate

@@ -23,9 +23,9 @@ from aiohttp.test_utils import make_mocked_request
 from homelab_api import names
 from homelab_autoscaler.power.driver import DriverContext, ExitCode, StoppedError
 from homelab_autoscaler.power.drivers import redfish
-from homelab_autoscaler.power.http_client import DeviceClient
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.power.run import execute_request, termination_message
+from homelab_autoscaler.power.transport.http_client import DeviceClient
 from kube_sandbox.kubelet.runtime import ContainerExit
 
 if TYPE_CHECKING:

@@ -10,9 +10,9 @@ import pytest
 
 from homelab_autoscaler.power.driver import DriverContext, ExitCode, SettingError, StoppedError
 from homelab_autoscaler.power.drivers.wake_on_lan import PACKET_COUNT, WakeRoute, WakeTarget, magic_packet, routes_to
-from homelab_autoscaler.power.network import NetworkInterface, external_interfaces, list_interfaces
 from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 from homelab_autoscaler.power.run import execute_request
+from homelab_autoscaler.power.transport.network import NetworkInterface, external_interfaces, list_interfaces
 
 MAC = "52:54:00:12:34:56"
 UP, BROADCAST, LOOPBACK, POINT_TO_POINT = 0x1, 0x2, 0x8, 0x10

@@ -28,7 +28,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.replies import decode_body, describe_error
-from homelab_autoscaler.power.tls import context_for_ca, describe_tls, tls_error
+from homelab_autoscaler.power.transport.tls import context_for_ca, describe_tls, tls_error
 
 if TYPE_CHECKING:
     from collections.abc import Callable

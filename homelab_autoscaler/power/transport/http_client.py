@@ -29,13 +29,6 @@ from homelab_autoscaler.power.driver import (
     UnavailableError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.http_login import (
-    AnyDigestAuth,
-    StrongDigestAuth,
-    WeakLoginError,
-    has_stale_nonce,
-    is_strong_digest,
-)
 from homelab_autoscaler.power.replies import (
     MAX_REPLY_BYTES,
     ReplyTooLargeError,
@@ -44,7 +37,20 @@ from homelab_autoscaler.power.replies import (
     describe_error,
     explanations,
 )
-from homelab_autoscaler.power.tls import allow_legacy_tls, context_for_ca, describe_tls, tls_error, unverified_context
+from homelab_autoscaler.power.transport.http_login import (
+    AnyDigestAuth,
+    StrongDigestAuth,
+    WeakLoginError,
+    has_stale_nonce,
+    is_strong_digest,
+)
+from homelab_autoscaler.power.transport.tls import (
+    allow_legacy_tls,
+    context_for_ca,
+    describe_tls,
+    tls_error,
+    unverified_context,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
 from homelab_autoscaler.power.driver import CredentialsError, SettingError
-from homelab_autoscaler.power.tls import context_for_pem
+from homelab_autoscaler.power.transport.tls import context_for_pem
 
 if TYPE_CHECKING:
     import ssl
