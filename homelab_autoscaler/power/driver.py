@@ -27,6 +27,7 @@ _REQUEST_SHARE: Final = 0.75
 """The part of the remaining time that one request may take. The rest is for reading the state if it gets no reply."""
 _MIN_REQUEST_TIMEOUT: Final = 2.0
 _QUERY_SHARE: Final = 0.4
+"""The part of `request_timeout` that `query_timeout` allows."""
 _DEFAULT_TIMEOUT: Final = 60.0
 """Seconds for a driver that is used without a `PowerSwitcher`, which sets the deadline."""
 
@@ -171,7 +172,7 @@ class DriverContext:
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
         meter: The latest reading of a power meter.
-        meter_verdict: Whether the meters proved to work, or to be wrong.
+        meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
     """
 
     def __init__(self, secrets: Iterable[Path], clock: DriverClock, job_name: str = "") -> None:
@@ -266,7 +267,7 @@ class DriverContext:
         self.clock.wait(0)
 
     def mark_command_delivered(self) -> None:
-        """Record that the command has left, so that a later `SettingError` or `ConnectError` means "unknown"."""
+        """Record that the command was sent, so a later `SettingError` or `ConnectError` becomes `UnconfirmedError`."""
         self._command_delivered = True
 
     @contextmanager
@@ -280,7 +281,8 @@ class DriverContext:
         sent_before = self.command_sent
         self.command_sent, self._command_delivered = True, False
         try:
-            self.raise_if_stopped()  # This comes second, so that the watchdog cannot miss a command that is leaving.
+            # Check only after setting `command_sent`, so that the watchdog cannot report a sent command as unsent.
+            self.raise_if_stopped()
         except StoppedError:
             self.command_sent = sent_before
             raise
@@ -311,7 +313,7 @@ class Driver(ABC):
     """Controls one device for the duration of one Job.
 
     A driver raises `ConnectError` if a request did not reach the device, and another `PowerError` if it knows the
-    cause. Once a command has left, only an explicit refusal is a `CommandRejectedError` or a `CredentialsError`. Any
+    cause. Once a command was sent, only an explicit refusal is a `CommandRejectedError` or a `CredentialsError`. Any
     other result is an `UnconfirmedError`. No wait for an answer is longer than `context.request_timeout()`.
 
     Args:

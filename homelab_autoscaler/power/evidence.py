@@ -33,6 +33,7 @@ AGE_ROUNDING: Final = 2.0
 _CONNECT_TIMEOUT: Final = 2.0
 _RUNNING_STATES: Final = frozenset({DeviceState.ON, DeviceState.POWERING_ON, DeviceState.PAUSED})
 _ALIVE_STATES: Final = _RUNNING_STATES | {DeviceState.POWERING_OFF}
+"""The states in which the operating system has not finished shutting down."""
 UNRELIABLE_METER: Final = (
     "the meter read less than idleBelowWatts while the machine was running. Check that it measures this machine in "
     "watts, or lower idleBelowWatts"
@@ -154,9 +155,9 @@ class Evidence:
         """The last state that the current step has seen."""
         self._changed_at = self._alive_at = self._grace_until = -math.inf
         self._on_at = -math.inf
-        """When the machine was last seen, if it was on then."""
+        """The time of the latest known state if that state is ON. Otherwise minus infinity."""
         self._objections: dict[DeviceState, str] = {}
-        """The drivers of earlier steps that did not see the machine stop, by the state in which they ended."""
+        """Earlier steps that did not see the machine stop. Maps the last state that a step saw to its driver's name."""
 
     @property
     def has_unverified_low_reading(self) -> bool:
@@ -215,7 +216,7 @@ class Evidence:
         read_meter: Callable[[], object] | None = None,
         shutdown_began_at: float | None = None,
     ) -> None:
-        """Return when the step may remove power. The command must follow at once.
+        """Wait until the step may remove power. The caller must then send the command at once.
 
         Args:
             policy: The step's settings.
@@ -228,50 +229,54 @@ class Evidence:
         """
         if shutdown_began_at is not None:
             if policy.after_seconds is None or self._clock.monotonic() - shutdown_began_at < policy.after_seconds:
-                raise _kept("hardAfterSeconds has not passed")
+                raise _not_removed_error("hardAfterSeconds has not passed")
         elif policy.while_running or policy.if_unsupported:
             self._require_no_objection(_RUNNING_STATES | {DeviceState.UNKNOWN})
             self._require_time_for_grace(deadline)
             self._clock.wait(max(0, self._grace_until - self._clock.monotonic()))
             if self._grace_until > -math.inf:
-                self._require_silence()
+                self._require_no_connection()
         elif policy.idle_below_watts is not None and read_meter is not None:
             self._wait_until_idle(self.meter(policy), read_meter, deadline)
         else:
             raise SettingError("set idleBelowWatts, so that power is removed only after the machine has shut down")
 
     def _wait_until_idle(self, meter: MeterHistory, read_meter: Callable[[], object], deadline: float) -> None:
-        news_at = self._clock.monotonic()
+        last_report_at = self._clock.monotonic()
         while True:
             read_meter()
             now = self._clock.monotonic()
             self._require_no_objection(_ALIVE_STATES)
             if meter.unreliable:
-                raise _kept(UNRELIABLE_METER)
+                raise _not_removed_error(UNRELIABLE_METER)
             self._require_time_for_grace(deadline)
             if now >= self._grace_until and meter.shows_idle(self._alive_at, now):
-                self._require_silence()
+                self._require_no_connection()
                 if not meter.verified:
-                    raise _kept(UNVERIFIED_METER)
+                    raise _not_removed_error(UNVERIFIED_METER)
                 read_meter()  # The connection attempts took time.
                 if meter.shows_idle(self._alive_at, now):
                     return
-            news_at = max(news_at, meter.latest.at if meter.latest else -math.inf)
-            if now >= min(deadline, news_at + MAX_REPORT_INTERVAL):
-                raise _kept(_describe_missing_evidence(meter, now))
+            last_report_at = max(last_report_at, meter.latest.at if meter.latest else -math.inf)
+            if now >= min(deadline, last_report_at + MAX_REPORT_INTERVAL):
+                raise _not_removed_error(_describe_missing_evidence(meter, now))
             self._clock.wait(METER_POLL_INTERVAL)
 
     def _require_no_objection(self, states: Collection[DeviceState]) -> None:
         for state, driver in self._objections.items():
             if state in states:
                 seen = "saw no sign of a shutdown" if state is DeviceState.UNKNOWN else f"last saw the machine {state}"
-                raise _kept(f"the {driver} step {seen}. Check that it shuts the machine down within timeoutSeconds")
+                raise _not_removed_error(
+                    f"the {driver} step {seen}. Check that it shuts the machine down within timeoutSeconds"
+                )
 
     def _require_time_for_grace(self, deadline: float) -> None:
         if self._grace_until > deadline:
-            raise _kept(f"the operating system gets {SHUTDOWN_GRACE:.0f}s to finish. Increase timeoutSeconds")
+            raise _not_removed_error(
+                f"the Job has no time to wait {SHUTDOWN_GRACE:.0f}s for the shutdown. Increase timeoutSeconds"
+            )
 
-    def _require_silence(self) -> None:
+    def _require_no_connection(self) -> None:
         if self.machine_answers():
             raise MachineRunningError(
                 "power was not removed, because the machine accepts connections. Check that it does not reboot"
@@ -284,13 +289,13 @@ class Evidence:
                 meter.unreliable = self._verdict.unreliable = True
 
 
-def _kept(reason: str) -> CommandRejectedError:
+def _not_removed_error(reason: str) -> CommandRejectedError:
     return CommandRejectedError(f"power was not removed, because {reason}")
 
 
 def _describe_missing_evidence(meter: MeterHistory, now: float) -> str:
     if meter.latest is None:
-        return "the meter gives no plausible, dated value. Check the meter"
+        return "the meter reports no plausible value, or the value's age is unknown. Check the meter"
     if now - meter.latest.at > MAX_REPORT_INTERVAL:
         return (
             f"the meter's last report is {now - meter.latest.at:.0f}s old. Make it report at least every two minutes, "

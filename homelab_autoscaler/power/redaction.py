@@ -83,7 +83,7 @@ class _Word:
 
 @dataclass(frozen=True, slots=True)
 class _Needle:
-    """One encoding of a Secret value, folded. Any `piece_length` consecutive characters of it are a match."""
+    """One encoding of a Secret value after `_fold`. Any `piece_length` consecutive characters of it are a match."""
 
     value: str
     piece_length: int
@@ -133,8 +133,8 @@ class Redactor:
 
         Args:
             texts: Related texts, because a value may be split across them.
-            are_settings: Look only for whole values. A slot is no secret, so withholding a setting would reveal which
-                part of it occurs in a password.
+            are_settings: The texts are a slot's settings, so match only whole Secret values. Users can read the slot,
+                so withholding a setting for a partial match would reveal a part of the password.
         """
         credentials = self._credentials
         if are_settings:

@@ -5,7 +5,7 @@
 - With `idleBelowWatts`, power-on is confirmed only if the machine draws power, because its firmware might not be set to
   boot when power returns.
 
-"Idle" means that the machine has shut down and draws only standby power. See docs/design/power-drivers.md.
+"Idle" here means shut down and drawing only standby power, not running without load. See docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ class RelaySwitcher(PowerSwitcher):
                 self.confirmed = False
                 return "the relay is already on. Set idleBelowWatts to detect whether the machine is running"
             try:
-                self._read_meter_unless_running()
+                self._read_meter_and_raise_if_running()
                 if self._evidence.machine_answers():
                     return "the machine is already on and accepts connections"
                 self._switch(self._driver.power_off, DeviceState.OFF)
@@ -123,7 +123,7 @@ class RelaySwitcher(PowerSwitcher):
 
     def _require_evidence(self) -> None:
         reserve = POWER_CYCLE_PAUSE + 2 * _SWITCH_TIME if self._is_starting else 0
-        read_meter = self._read_meter_unless_running if self._is_starting else self._read_meter
+        read_meter = self._read_meter_and_raise_if_running if self._is_starting else self._read_meter
         try:
             self._evidence.require(self._policy, self._deadline - reserve, read_meter=read_meter)
         except CommandRejectedError as error:
@@ -133,7 +133,7 @@ class RelaySwitcher(PowerSwitcher):
         if self._driver.is_toggle(self._driver.power_off) and self._read() is not DeviceState.ON:
             raise CommandRejectedError("the relay was not toggled, because its state changed in the meantime")
 
-    def _draw(self) -> PowerDraw | None:
+    def _read_draw(self) -> PowerDraw | None:
         self._meter_error = None
         try:
             return self._driver.watts()
@@ -144,20 +144,20 @@ class RelaySwitcher(PowerSwitcher):
     def _read_meter(self) -> MeterHistory:
         asked_at = self._clock.monotonic()
         try:
-            draw = self._draw()
+            draw = self._read_draw()
         except NoMeterError as error:
             raise NoMeterError(f"idleBelowWatts is set, but no power draw can be read: {error}") from error
         self._evidence.observe_draw(self._policy, draw, asked_at)
         return self._evidence.meter(self._policy)
 
-    def _read_meter_unless_running(self) -> None:
+    def _read_meter_and_raise_if_running(self) -> None:
         meter = self._read_meter()
         if meter.recent(self._clock.monotonic(), FRESH_AGE) and not meter.is_low:
             raise MachineRunningError("the machine is on")
 
     def _wait_for_boot(self, switched_at: float) -> str:
-        """Wait until the machine draws power. Only a report from after `switched_at` says anything about the boot."""
-        on_at = news_at = self._clock.monotonic()
+        """Wait until the machine draws power. Reports from before `switched_at` are ignored."""
+        on_at = last_report_at = self._clock.monotonic()
         while True:
             meter, now = self._read_meter(), self._clock.monotonic()
             report = meter.recent(now, now - switched_at + AGE_ROUNDING)
@@ -168,8 +168,8 @@ class RelaySwitcher(PowerSwitcher):
                     f"the relay is on, but the machine draws only {report.watts:.0f} W. Set the machine's firmware to "
                     "power on when power returns"
                 )
-            news_at = max(news_at, report.at) if report else news_at
-            if now >= min(self._deadline - _SWITCH_TIME, news_at + MAX_REPORT_INTERVAL):
+            last_report_at = max(last_report_at, report.at) if report else last_report_at
+            if now >= min(self._deadline - _SWITCH_TIME, last_report_at + MAX_REPORT_INTERVAL):
                 self.confirmed = False  # The operator still waits for the Node to register.
                 return "the relay is on, but the meter has not reported yet whether the machine runs"
             self._pause()
@@ -180,7 +180,7 @@ class RelaySwitcher(PowerSwitcher):
         off_at = self._clock.monotonic()
         while True:
             asked_at = self._clock.monotonic()
-            meter.add(self._draw(), asked_at, now := self._clock.monotonic())
+            meter.add(self._read_draw(), asked_at, now := self._clock.monotonic())
             is_worth_retrying = self._meter_error is not None and now < off_at + FRESH_AGE
             if meter.is_low or (meter.latest is None and not is_worth_retrying):
                 return

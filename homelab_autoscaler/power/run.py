@@ -173,7 +173,7 @@ def _time_needed(steps: Sequence[DriverStep]) -> float:
 def _measure_before_shutdown(
     steps: Sequence[DriverStep], context: DriverContext, evidence: Evidence, deadline: float
 ) -> None:
-    """Read the meters of a sequence's later steps, to see whether they can measure the running machine."""
+    """Read the meters of a sequence's later steps while the machine still runs, to verify them."""
     for step in steps[1:]:
         if not step.meter_id:
             continue
@@ -363,7 +363,7 @@ def _watchdog(
             os._exit(report(*_stopped_result(context)))
         is_late = time.monotonic() >= deadline
         if is_late or _resident_bytes() > memory_limit:
-            clock.terminate()  # No command may leave after the report.
+            clock.terminate()  # No command may be sent after the report.
             problem = "the device timed out" if is_late else "the device sent too much data"
             if context.command_sent:
                 os._exit(report(ExitCode.UNCONFIRMED, f"{problem} after a command was sent"))

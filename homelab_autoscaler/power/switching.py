@@ -45,7 +45,7 @@ SETTLE_PERIOD: Final = 1.5
 REFUSAL_PERIOD: Final = 10.0
 """Seconds for which the state is read after a refusal, because some devices execute a command that they refuse."""
 TOGGLE_PAUSE: Final = 5.0
-"""Seconds without a change after which a toggle that was refused for now is repeated."""
+"""Seconds without a change after which a temporarily refused toggle is repeated."""
 REPEAT_PERIOD: Final = 15.0
 """Seconds without a change after which a command with an unknown result is repeated. It doubles each time."""
 NO_RESPONSE_PERIOD: Final = 10.0
@@ -140,13 +140,13 @@ class PowerSwitcher:
         return self._wait_for_state(target)
 
     def _initial_state(self, periods: Mapping[DeviceState, float] | None = None) -> DeviceState:
-        """Wait until a state has lasted long enough to act on it. `periods` replaces the seconds for some states."""
+        """Wait until a state has lasted long enough to act on it. `periods` overrides how long, by state."""
         time_left = self._deadline - self._clock.monotonic()
         required = {
             **dict.fromkeys(_STEADY_STATES, SETTLE_PERIOD),
             DeviceState.NOT_REPORTED: 0,
             DeviceState.NO_RESPONSE: INITIAL_READ_TIMEOUT,
-            DeviceState.UNKNOWN: min(INITIAL_READ_TIMEOUT, time_left / 2),  # Some devices learn it from a command.
+            DeviceState.UNKNOWN: min(INITIAL_READ_TIMEOUT, time_left / 2),  # A command may make it known.
             **(periods or {}),
         }
         unreachable_since = math.inf
@@ -185,7 +185,7 @@ class PowerSwitcher:
         """
         if self._driver.is_toggle(command) and not self._is_settled():
             raise CommandRejectedError(
-                "the power button was not pressed, because the power state is unknown. Check what reports the state"
+                "the power button was not pressed, because the power state is unknown. Check the power sensor"
             )
         repeat_period, pause = REPEAT_PERIOD, _FIRST_POLL_INTERVAL
         self._may_have_effect = False
@@ -212,7 +212,7 @@ class PowerSwitcher:
         while not self._is_out_of_time():
             self._pause()
             state = self._read_back(target)
-            if state in {target, _TRANSITIONS[target]} or self._is_silent(0):
+            if state in {target, _TRANSITIONS[target]} or self._is_unresponsive(0):
                 self._driver.context.command_sent = self._may_have_effect = True
             if self._shows_effect(command, target, error):
                 return True
@@ -228,7 +228,7 @@ class PowerSwitcher:
         raise error
 
     def _try_command(self, command: Callable[[], None]) -> PowerError | None:
-        """Send a command once. Return the error if reading the state back can add anything to it."""
+        """Send a command once. Return None if it was accepted, or the error if it may still have taken effect."""
         if self._removes_power(command):
             self._require_evidence()
         self._state = None  # Readings from before the command do not confirm it.
@@ -256,8 +256,8 @@ class PowerSwitcher:
             return self._is_settled()
         if self._state is DeviceState.POWERING_OFF:
             return command == self._driver.power_off and self._has_lasted(SETTLE_PERIOD)
-        # After a refusal, a network failure is the more likely cause of silence.
-        return isinstance(error, UnconfirmedError) and self._is_silent(NO_RESPONSE_PERIOD)
+        # After a refusal, a network failure is the more likely reason for no response.
+        return isinstance(error, UnconfirmedError) and self._is_unresponsive(NO_RESPONSE_PERIOD)
 
     def _can_send(self, command: Callable[[], None], target: DeviceState, state: DeviceState | None) -> bool:
         """Return whether a command is needed and safe in the state that was just read."""
@@ -281,7 +281,7 @@ class PowerSwitcher:
             if state is DeviceState.NOT_REPORTED:
                 self.confirmed = False
                 return f"sent the power-{target} command; {self._driver.explain_unknown_state()}"
-            if target is DeviceState.OFF and self._is_silent(NO_RESPONSE_PERIOD):
+            if target is DeviceState.OFF and self._is_unresponsive(NO_RESPONSE_PERIOD):
                 return f"the machine stopped responding {changed_after:.0f}s after the command"
             if can_force and elapsed >= force_after and self._can_send(self._driver.force_off, target, state):
                 self._send_command(self._driver.force_off, target)
@@ -338,7 +338,7 @@ class PowerSwitcher:
     def _is_settled(self) -> bool:
         return self._state in _STEADY_STATES and self._has_lasted(SETTLE_PERIOD)
 
-    def _is_silent(self, seconds: float) -> bool:
+    def _is_unresponsive(self, seconds: float) -> bool:
         """Return whether the machine itself has not responded for `seconds`."""
         is_direct = self._driver.no_response_means_off
         return is_direct and self._state is DeviceState.NO_RESPONSE and self._has_lasted(seconds)

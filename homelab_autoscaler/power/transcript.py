@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.power.redaction import Redactor
 
 MAX_TRANSCRIPT_LENGTH: Final = 48_000
-"""Characters. A GitHub issue holds 65,536."""
+"""In characters. A GitHub issue holds at most 65,536."""
 _MAX_ENTRIES: Final = 2000
 """Limits the work for a device that floods the Job with identical messages."""
 _MAX_PIECES: Final = 3000
@@ -141,7 +141,7 @@ class Transcript:
                 self._log = None
 
     def _is_repeated(self, mark: str, entry: str) -> bool:
-        """Count the entry if it is the same as in the previous poll."""
+        """Return whether the entry is the same as in the previous poll. If so, count it as a repeat."""
         if mark == _SENT:
             self._request, self._position = entry, 0
         key = (self._request, self._position)

@@ -60,15 +60,16 @@ class DeviceConflict:
         fix = "A device can have only one slot, so correct or delete one of them"
         if self.other.namespace == self.slot.namespace:
             return fix
-        return f"{fix}. An administrator can find it with `homelab-autoscaler doctor -A`"
+        return f"{fix}. An administrator can find the other slot with `homelab-autoscaler doctor -A`"
 
     def __str__(self) -> str:
         return f"{self.path}: {self.problem}. {self.fix}"
 
 
 def find_device_conflicts(slot: Node, slots_by_device: SlotsByDevice) -> list[DeviceConflict]:
-    """Return a conflict for each device of the slot and each other slot that uses it, those that it loses first.
+    """Return a conflict for each device of the slot and each other slot that uses it.
 
+    The conflicts in which the other slot keeps the device come first.
     Slots with the same node name describe one machine, which is a different error.
     """
     conflicts = []
@@ -98,7 +99,7 @@ def device_record(slot: Node) -> str:
 
 
 def device_index_keys(slot: Node) -> set[str]:
-    """Return a slot's `INDEX_POWER_DEVICE` keys: for each device, one without its part and one with it."""
+    """Return a slot's `INDEX_POWER_DEVICE` keys: two per device, with and without `Device.part`."""
     return {_key(slot, device, part) for _, device in devices_of_slot(slot) for part in (None, device.part)}
 
 
@@ -133,10 +134,11 @@ def _key(slot: Node, device: Device, part: str | None) -> str:
 
 
 def _rank(slot: Node, device: Device) -> tuple[bool, tuple[datetime, str]]:
+    """Return a sort key. The slot with the lowest key keeps the device."""
     is_new_to_slot = _digest(slot, device) not in slot.metadata.annotations.get(names.ANNOTATION_POWER_DEVICES, "")
     return is_new_to_slot, creation_order(slot)
 
 
 def _digest(slot: Node, device: Device) -> str:
-    """Include the UID, so that a copy of the slot does not inherit its record."""
+    """Return the device's entry in the annotation. It hashes the UID, so a copy of the slot does not inherit it."""
     return hashlib.sha256(f"{slot.uid} {_key(slot, device, device.part)}".encode()).hexdigest()[:12]

@@ -99,7 +99,7 @@ class AmtDriver(Driver):
             raise CommandRejectedError("the machine is asleep, so it cannot shut down. Wake it and try again")
         elif state is DeviceState.ON and not self._is_blocked():
             raise NotSupportedError(_NO_GRACEFUL_SHUTDOWN)
-        else:  # This says nothing about LMS, so it must not trigger `hardIfNoSoft`.
+        else:  # LMS may still be running, so it must not trigger `hardIfNoSoft`.
             raise BusyError(f"AMT does not allow a power-off now. {_CLOSE_SESSIONS}")
 
     def force_off(self) -> None:
@@ -107,7 +107,7 @@ class AmtDriver(Driver):
         self._request_state(_FORCE_OFF)
 
     def check(self, state: DeviceState) -> str:
-        """Also report if a graceful shutdown would fail. That is no error, because another driver may shut down."""
+        """Also report if a graceful shutdown would fail. This is not an error, as another driver may do it."""
         text = super().check(state)
         if state is DeviceState.ON and _GRACEFUL_OFF not in self._available and not self._is_blocked():
             return f"{text}, and AMT offers no graceful shutdown"

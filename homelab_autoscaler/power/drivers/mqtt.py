@@ -3,7 +3,7 @@
 The driver publishes commands on the command topic, and the plug publishes its state and watts. If there is a query
 topic, a message on it asks the plug to publish them now.
 
-A message is not always news from the plug. The broker repeats retained messages, and Zigbee2MQTT adds its cached values
+A message can repeat old data. The broker repeats retained messages, and Zigbee2MQTT adds its cached values
 to every message. See "MQTT messages" in docs/design/power-drivers.md.
 """
 
@@ -39,7 +39,7 @@ _RESPONSE_TIMEOUT: Final = 5.0
 _MAX_MESSAGE_AGE: Final = 60.0
 """Seconds for which a state is trusted without a query topic, and the limit for Zigbee2MQTT's `last_seen`."""
 _POWER_QUERY_TEST_COUNT, _POWER_QUERY_TEST_TIMEOUT = 5, 3.0
-"""More messages in these seconds than a plug publishes on its own."""
+"""A plug answers power queries if it replies this often in this many seconds. No plug reports that fast unasked."""
 _ZIGBEE_QUERY_TOPIC: Final = re.compile(r"(.+/get)(/[^/]+)?")
 _STATE_VALUES: Final = {
     **dict.fromkeys(("on", "true", "1"), DeviceState.ON),

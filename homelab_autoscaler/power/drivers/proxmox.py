@@ -82,17 +82,17 @@ class ProxmoxDriver(Driver):
             return DeviceState.ON if self._field("qmpstatus") in {"", "running"} else DeviceState.PAUSED
         if status != "stopped":
             return DeviceState.UNKNOWN
-        self._require_no_operation()
+        self._require_not_busy()
         # The HA manager starts such a guest again unless it receives a shutdown, so the guest does not count as off.
         return DeviceState.PAUSED if self._field("ha", "state") in _HA_STARTING_STATES else DeviceState.OFF
 
     def power_on(self) -> None:
-        """Start or resume the guest. During the backup of a stopped virtual machine, its process already runs."""
+        """Start the guest, or resume it if its process exists, as during the backup of a stopped virtual machine."""
         self._send_command("resume" if self._field("status") == "running" else "start", {})
 
     def power_off(self) -> None:
         """Shut down the guest through the QEMU guest agent, through ACPI, or through a container's init process."""
-        self._require_no_operation()
+        self._require_not_busy()
         if self._field("qmpstatus") in _RESUMABLE_STATES:
             self._send_command("resume", {})
         self._send_command("shutdown", {"timeout": self._shutdown_timeout()})
@@ -103,11 +103,11 @@ class ProxmoxDriver(Driver):
         The parameter `overrule-shutdown` is not used, because HA resources and versions before 8.2 reject it.
         """
         self._abort_shutdown_task()
-        self._require_no_operation()
+        self._require_not_busy()
         self._send_command("stop", {})
 
     def close(self) -> None:
-        """Release the guest's lock if it has not shut down, and close the connection."""
+        """Abort an unfinished shutdown task to release the guest's lock, and close the connection."""
         with suppress(PowerError):
             if self._field("status") == "running":
                 self._abort_shutdown_task()
@@ -128,7 +128,7 @@ class ProxmoxDriver(Driver):
     def _field(self, *path: str) -> str:
         return json_text(self._guest, *path)
 
-    def _require_no_operation(self) -> None:
+    def _require_not_busy(self) -> None:
         """Raise `BusyError` during a backup, a migration or a similar operation."""
         lock, ha_state = self._field("lock"), self._field("ha", "state")
         if lock not in {"", "suspended"}:  # A hibernated guest keeps this lock until it starts.
