@@ -219,6 +219,7 @@ def test_missing_or_invalid_kubeconfig_is_usage_error(tmp_path, bare_sandbox):
     assert "cannot be used" in odd.stderr
 
 
+@pytest.mark.exhaustive
 def test_autoscaler_without_certificate_is_rejected_and_logged(bare_sandbox, tmp_path, wait_until):
     port = free_port()
     bare_sandbox.declare_pool(machines=1)

@@ -9,6 +9,7 @@ import pytest
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-21")
 def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandbox):
     lab = bare_sandbox

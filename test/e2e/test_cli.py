@@ -44,6 +44,7 @@ def test_status_selects_names_and_prints_each_format(lab):
     assert (cells["NAMESPACE"], cells["NAME"], cells["STATUS"], cells["PHASE"]) == ("default", "rack-2", "Off", "off")
 
 
+@pytest.mark.exhaustive
 def test_misspelled_name_gets_a_suggestion_and_no_machine_is_claimed(lab):
     def claim_uids():
         return {claim["metadata"]["uid"] for claim in lab.get("nodeclaims")}
@@ -70,6 +71,7 @@ def test_claim_and_unclaim_wait_for_all_machines(lab):
     lab.assert_healthy()
 
 
+@pytest.mark.exhaustive
 def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.cli("freeze", "--for", "1h", "--reason", "new breaker", "--wait")
     result = lab.cli("claim", "rack-3", "--timeout", "3s", check=False)
@@ -83,6 +85,7 @@ def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.assert_healthy()
 
 
+@pytest.mark.exhaustive
 def test_wait_fails_with_the_reason_when_the_startup_fails(bare_sandbox):
     bare_sandbox.declare_pool(machines=2)  # The sandbox has no machine for the second slot.
     bare_sandbox.start_manager()
@@ -106,6 +109,7 @@ def answer_reclaim(lab, answer):
         os.close(stdin)
 
 
+@pytest.mark.exhaustive
 def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
     lab.cli("claim", "rack-1", "--wait")
     pod_spec = {"nodeName": "rack-1", "containers": [{"name": "db", "image": "db"}]}
@@ -155,6 +159,7 @@ def test_bash_completes_commands_flags_and_names(lab, line, expected):
     assert (result.stdout.split(), result.stderr) == (expected, "")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("installed_scripts")
 def test_kubectl_plugin_runs_completes_and_names_itself(lab):
     assert "rack-2" in lab.kubectl("homelab", "status", "-n", "default").stdout

@@ -46,6 +46,7 @@ def test_without_pools_the_operators_namespace_flag_is_used(cluster):
     assert "No machines found in namespace attic" in cluster.cli("status").stdout
 
 
+@pytest.mark.exhaustive
 def test_names_are_found_in_any_namespace_and_ambiguous_ones_change_nothing(cluster):
     add_pool(cluster, "attic", 1, 2)
     assert listed(cluster) == ["attic/rack-1", "attic/rack-2"]

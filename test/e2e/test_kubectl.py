@@ -69,7 +69,7 @@ def test_claiming_a_claimed_slot_is_rejected_and_names_existing_claim(lab, claim
     assert f'slot "rack-1" already has the active claim "{claimed}" in phase "ready"' in rejected.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_claiming_again_with_duration_sets_and_shows_expiry(lab, claimed):
     output = lab.cli("claim", "rack-1", "--for", "2h").stdout
     assert f'nodeclaim "{claimed}" updated; expires ' in output
@@ -83,7 +83,7 @@ def test_claiming_again_with_duration_sets_and_shows_expiry(lab, claimed):
     assert "cannot be used together" in rejected.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_slot_watch_shows_each_phase(lab, wait_until):
     watch = subprocess.Popen(
         [

@@ -48,6 +48,7 @@ def test_machine_stays_reclaimed_until_returned(bare_sandbox):
     lab.assert_healthy()
 
 
+@pytest.mark.exhaustive
 def test_cluster_api_machine_is_reclaimed_through_node_annotation(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)

@@ -27,6 +27,7 @@ def override_annotation(lab, name):
     return lab.get("scheduledmachine", name)["metadata"].get("annotations", {}).get(OVERRIDE)
 
 
+@pytest.mark.exhaustive
 def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
     lab = bare_sandbox
     without_crds = lab.cli("schedule", "office", check=False)
@@ -101,6 +102,7 @@ def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
     assert len(lines) == 4
 
 
+@pytest.mark.exhaustive
 def test_invalid_flags_are_rejected_before_any_write(bare_sandbox):
     bare_sandbox.declare_pool(machines=1)
     bare_sandbox.apply(scheduled_machine("office", "rack-1", daysOfWeek=["mon"], hoursOfDay=["9"]))

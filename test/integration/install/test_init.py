@@ -291,6 +291,7 @@ def test_second_machine_on_one_device_is_rejected(lab):
     assert not lab.file.exists()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-8")
 def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
     first, second = lab.machine("1"), lab.machine("2")
@@ -345,6 +346,7 @@ def test_pool_that_would_power_new_machines_off_is_rejected(lab):
     assert lab.names(Node) == set()
 
 
+@pytest.mark.exhaustive
 def test_incomplete_installation_is_reported_with_the_fix(tmp_path):
     with InstalledCluster(tmp_path) as cluster:
         lab = Lab(cluster, tmp_path)

@@ -29,6 +29,7 @@ def subject_of(notification):
     return notification["slot"] or notification["message"].split(" of ")[1].split(" expires ")[0]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-9")
 def test_manager_sends_each_notification_once_without_leaking_url(installed, pool, tmp_path):
     stuck = installed.add_machine(pool, "stuck", on=True, slot={"shutdown": "fails"})

@@ -25,7 +25,7 @@ def component_state(world):
     return POLICIES & found.keys(), level, "--wake-on-lan" in flags
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_documented_commands_add_and_remove_component(tmp_path):
     apply = PageCommand("wake-on-lan.md", "kubectl apply").text
     label = PageCommand("wake-on-lan.md", "kubectl label").text

@@ -47,7 +47,7 @@ def test_importing_plugin_does_not_import_control_plane():
     assert done.stdout.split() == ["kube_sandbox", "kube_sandbox.pytest_plugin"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_documented_examples_pass_in_parallel_without_warnings(project):
     blocks = [block for page in PAGES for block in BLOCK.findall(page.read_text(encoding="utf-8"))]
     project.makepyfile(**{f"test_{number}": block for number, block in enumerate(blocks)})
