@@ -11,11 +11,14 @@ pytestmark = pytest.mark.faults
 
 NEWER_SPECS = {
     "unknown driver": (
-        {"startupPodSpec": None, "shutdownPodSpec": None, "power": {"amt": {}}},
+        {"startupPodSpec": None, "shutdownPodSpec": None, "power": {"futureDriver": {}}},
         "does not support the power-on driver",
     ),
     "unknown sequence step": (
-        {"shutdownPodSpec": None, "power": {"shutdown": {"sequence": [{"amt": {}}, {"plug": {"address": "p"}}]}}},
+        {
+            "shutdownPodSpec": None,
+            "power": {"shutdown": {"sequence": [{"futureDriver": {}}, {"plug": {"address": "p"}}]}},
+        },
         "does not support the power-off driver",
     ),
     "unknown enum value": (
