@@ -50,6 +50,9 @@ REPEAT_PERIOD: Final = 15.0
 """Seconds without a change after which a command with an unknown result is repeated. It doubles each time."""
 NO_RESPONSE_PERIOD: Final = 10.0
 """Seconds without a response after which a machine that accepted a shutdown counts as off."""
+_MIN_READ_LIMIT: Final = 20.0
+_READ_LIMIT_FACTOR: Final = 4
+"""While a forced power-off is pending, a read gets this multiple of the slowest earlier read, or the minimum above."""
 _STEADY_STATES: Final = frozenset({DeviceState.ON, DeviceState.OFF, DeviceState.PAUSED})
 _TRANSITIONS: Final = {DeviceState.ON: DeviceState.POWERING_ON, DeviceState.OFF: DeviceState.POWERING_OFF}
 
@@ -75,6 +78,7 @@ class PowerSwitcher:
         self._state: DeviceState | None = None
         """The latest reading since the last command."""
         self._state_since = self._state_read_at = 0.0
+        self._slowest_read = 0.0
         self._may_have_effect = False
         """Whether any attempt of the current command may have been executed."""
         self.confirmed = True
@@ -303,8 +307,10 @@ class PowerSwitcher:
             CommandFailedError: The device reports that the command failed. This is ignored if the machine reached the
                 target state anyway, or if power can still be forced off.
         """
+        # A read that hangs must not use up the time for the forced power-off.
+        limit = max(_MIN_READ_LIMIT, _READ_LIMIT_FACTOR * self._slowest_read) if can_force else math.inf
         try:
-            return self._read()
+            return self._read(limit)
         except CommandFailedError:
             state = self._read_back(target)  # The driver raises the error only once.
             if state is target or can_force:
@@ -315,17 +321,22 @@ class PowerSwitcher:
         except Exception:  # noqa: BLE001 - only a later reading can tell the result of the command
             return None
 
-    def _read(self) -> DeviceState:
-        """Read the state once, and keep track of how long it has lasted."""
+    def _read(self, limit: float = math.inf) -> DeviceState:
+        """Read the state once within `limit` seconds, and keep track of how long it has lasted."""
+        context, started_at = self._driver.context, self._clock.monotonic()
+        deadline, context.deadline = context.deadline, min(context.deadline, started_at + limit)
         try:
             state = self._driver.read()
         except Exception as error:
-            self._driver.context.transcript.note("read failed:", type(error).__name__)
+            context.transcript.note("read failed:", type(error).__name__)
             if self._state is DeviceState.NO_RESPONSE:
                 self._state = None  # An error, such as a refused connection, is a response.
             raise
+        finally:
+            context.deadline = deadline
+            self._slowest_read = max(self._slowest_read, self._clock.monotonic() - started_at)
         self._observe(state)
-        self._driver.context.transcript.note("state:", state)
+        context.transcript.note("state:", state)
         self._state_read_at = self._clock.monotonic()
         if state is not self._state:
             self._state, self._state_since = state, self._state_read_at

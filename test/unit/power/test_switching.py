@@ -100,6 +100,25 @@ def test_power_off_is_forced_after_the_grace_period(device):
     assert 60.0 <= forced_at - requested_at < 64.0
 
 
+@pytest.mark.parametrize(("answer_after", "hung_reads"), [(0, 1), (25, 0)], ids=["one read hangs", "reads become slow"])
+def test_late_answers_do_not_use_up_the_time_for_a_forced_power_off(device, connect_error, answer_after, hung_reads):
+    device.power = DeviceState.ON
+    device.delays["off"] = None
+    read, delays = device.read, [DEADLINE] * hung_reads
+
+    def read_late():
+        if device.commands() == ["off"]:
+            delay, timeout = delays.pop() if delays else answer_after, device.context.request_timeout()
+            device.time.wait(min(delay, timeout))
+            if delay > timeout:
+                raise connect_error
+        return read()
+
+    device.read = read_late
+    assert "was forced off" in power_off(device, after_seconds=30.0)
+    assert device.command_log[-1][1] < 60
+
+
 def test_power_off_is_not_forced_while_the_device_is_unreachable(device, connect_error):
     device.power = DeviceState.ON
     device.errors["read"] = [*SETTLING, *[connect_error] * 500]
