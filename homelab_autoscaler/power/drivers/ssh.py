@@ -41,6 +41,8 @@ _CONNECT_TIMEOUT: Final = 5.0
 _COMMAND_TIMEOUT: Final = 60.0
 """Seconds to wait for an exit status from the machine itself, which may power off without closing the connection."""
 _HOST_KEY_TIMEOUT: Final = 15.0
+_OTHER_HOST_KEY_TYPES: Final = "ssh-ed25519,ecdsa-sha2-nistp???,rsa-sha2-???"
+"""Offered after the type of `hostKey`. Without a common type, OpenSSH closes the connection and gives no reason."""
 _NOT_RUN_CODES: Final = frozenset({126, 127})
 """Exit codes with which a shell reports that it could not run the command."""
 _INTERRUPTED_CODES: Final = frozenset({None, 129, 137, 143, 255})
@@ -144,6 +146,7 @@ class SshDriver(Driver):
 
     async def _connect(self) -> asyncssh.SSHClientConnection:
         self.context.transcript.sent("SSH login with a key of the type", self._key.get_algorithm())
+        host_key_type = self._host_key.get_algorithm().replace("ssh-rsa", "rsa-sha2-???,ssh-rsa")
         try:
             return await asyncssh.connect(
                 self._settings.host,
@@ -151,6 +154,7 @@ class SshDriver(Driver):
                 username=self._settings.user,
                 client_keys=[self._key],
                 known_hosts=([self._host_key], [], []),  # Trusted keys, trusted CAs and revoked keys.
+                server_host_key_algs=f"{host_key_type},{_OTHER_HOST_KEY_TYPES}",
                 client_factory=partial(_LoginRecorder, self.context.transcript),
                 config=None,
                 agent_path=None,

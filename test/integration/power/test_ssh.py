@@ -1,5 +1,6 @@
 """The ssh driver and the examples on its page, against real SSH servers."""
 
+import asyncssh
 import pytest
 from devices.http import Shelly
 from devices.openssh import DropbearMachine, OpenSshMachine
@@ -118,6 +119,15 @@ def test_machine_that_rejects_logins_after_the_command_keeps_its_power(runner, t
         assert shut_down_and_cut(runner, host, plug) is ExitCode.UNCONFIRMED, runner.messages
         assert shut_down_and_cut(runner, host, plug) is ExitCode.CREDENTIALS, runner.messages
         assert plug.commands() == []
+
+
+@pytest.mark.partners
+def test_host_key_of_a_type_that_the_server_lacks_is_reported_as_a_mismatch(runner, tmp_path):
+    key = asyncssh.generate_private_key("ecdsa-sha2-nistp256").export_public_key().decode().strip()
+    with OpenSshMachine(tmp_path) as host:
+        assert runner.switch(host, Action.OFF, hostKey=key) is ExitCode.CREDENTIALS, runner.messages
+    assert "does not match hostKey" in runner.messages[-1]
+    assert host.commands() == []
 
 
 @pytest.mark.partners
