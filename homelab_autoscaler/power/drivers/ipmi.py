@@ -7,8 +7,11 @@ second. See the IPMI 2.0 specification, sections 13 (sessions) and 28 (chassis).
 from __future__ import annotations
 
 import math
+import select
+import socket
 import struct
 import time
+from contextlib import ExitStack, suppress
 from typing import Any, Final, cast
 
 from pyghmi.exceptions import PyghmiException
@@ -53,8 +56,13 @@ _BUSY_TEXTS: Final = ("busy", "in progress", "update mode")
 _FIRST_RESEND_AFTER: Final = 3.0
 _COMMAND_RESEND_AFTER: Final = 10.0
 _MAX_RESEND_AFTER: Final = 27.0  # Some BMCs close a session after 30 idle seconds.
-_LOGIN_PAUSES: Final = (0.0, 0.0, 0.0, 4.0)
-"""Extra seconds for each step of a login, by attempt. Fast attempts suit packet loss, and slow ones a slow BMC."""
+_LOGIN_PAUSES: Final = (0.0, 0.0, 0.0, 0.0, 0.0, 4.0)
+"""Extra seconds for each step of a login, by attempt. The last one is for a BMC that is slow only to check a login."""
+_FAST_REPLY: Final = 0.4
+"""Seconds within which a reply always arrives before pyghmi repeats a step of the login."""
+_PING: Final = bytes.fromhex("0600ff07 00 00000000 00000000 09 2018c8 810038 8e04 b5")
+"""Get Channel Authentication Capabilities, which every BMC answers without a session. See section 22.13."""
+_PING_COUNT: Final = 6
 
 
 class IpmiDriver(Driver):
@@ -76,6 +84,8 @@ class IpmiDriver(Driver):
         self._fastest_read = math.inf
         self._resend_after = _FIRST_RESEND_AFTER
         self._login_timeouts = 0
+        self._reply_time = 0.0  # Until the BMC has answered a ping.
+        self._loses_packets = False
         self._has_logged_in = False
 
     def read(self) -> DeviceState:
@@ -143,19 +153,34 @@ class IpmiDriver(Driver):
             self._settings.address, *self._login, self._settings.port, lambda result, _: results.append(result)
         )
         deadline = time.monotonic() + self.context.request_timeout()
-        while not results and not client.ipmi_session.broken and time.monotonic() < deadline:
+        pause = _LOGIN_PAUSES[self._login_timeouts % len(_LOGIN_PAUSES)]
+        if self._is_slow():
+            pause = max(pause, self._reply_time + 1)
+        while not results and time.monotonic() < deadline:
             self.context.raise_if_stopped()
-            time.sleep(_LOGIN_PAUSES[self._login_timeouts % len(_LOGIN_PAUSES)])
+            time.sleep(pause)
             Command.wait_for_rsp(1)
         if results and "error" not in results[0]:
             self._client, self._has_logged_in = client, True
             return ""
         failure = str(results[0]["error"]) if results else "timeout"
         if failure in {"timeout", "Session failed to initialize"}:
-            self._login_timeouts += 1
-            self.context.clock.wait(max(_LOGIN_PAUSES))  # In the next login, a late reply looks like a wrong password.
+            self._prepare_next_login()
             return "timeout"
         return failure
+
+    def _prepare_next_login(self) -> None:
+        """Adapt to the cause of a timeout. pyghmi reports the same for a missing BMC, a slow BMC and lost packets."""
+        if not self._loses_packets and (ping := _ping(self._settings.address, self._settings.port)):
+            self._reply_time, self._loses_packets = ping
+        if self._loses_packets and not self._is_slow():
+            self._login_timeouts = 0  # Many fast attempts have the best chance.
+        else:
+            self._login_timeouts += 1
+            self.context.clock.wait(max(_LOGIN_PAUSES))  # In the next login, a late reply looks like a wrong password.
+
+    def _is_slow(self) -> bool:
+        return self._reply_time > _FAST_REPLY
 
     def _session_error(self, detail: str) -> PowerError:
         bmc = f"the BMC at {self._settings.address}"
@@ -165,6 +190,8 @@ class IpmiDriver(Driver):
             return BusyError(f"{bmc} is busy ({detail})")
         if any(word in detail.lower() for word in _LOGIN_ERROR_TEXTS):
             return CredentialsError(f"{bmc} rejected the login ({detail}). Check the Secret and the user's role")
+        if detail == "timeout" and self._reply_time:
+            return BusyError(f"{bmc} responds, but the login timed out. Check for packet loss, or restart the BMC")
         return ConnectError(
             f"{bmc} does not respond on UDP port {self._settings.port} ({detail}). Check address, and that IPMI over "
             "LAN is enabled"
@@ -197,6 +224,20 @@ class IpmiDriver(Driver):
             error_class = ConnectError if is_read else UnconfirmedError
             raise error_class(f"the BMC at {self._settings.address} stopped responding ({detail})")
         raise _completion_error(code, detail or hex(code), is_read=is_read)
+
+
+def _ping(address: str, port: int) -> tuple[float, bool] | None:
+    """Return the seconds that the BMC takes to reply and whether a packet was lost, or None if it does not reply."""
+    sent_at: dict[socket.socket, float] = {}  # Each ping has its own socket, which identifies its reply.
+    with ExitStack() as sockets, suppress(OSError):
+        family, kind, _, _, target = socket.getaddrinfo(address, port, type=socket.SOCK_DGRAM)[0]
+        for _ in range(_PING_COUNT):
+            sender = sockets.enter_context(socket.socket(family, kind))
+            sent_at[sender] = time.monotonic()
+            sender.sendto(_PING, target)
+            if answered := select.select(list(sent_at), [], [], 1)[0]:
+                return time.monotonic() - sent_at[answered[0]], answered[0] is not next(iter(sent_at))
+    return None
 
 
 def _user(text: str) -> bytes:

@@ -57,13 +57,19 @@ def test_slow_command_is_sent_once(runner, bmc, tmp_path):
 
 
 @pytest.mark.exhaustive
-def test_login_succeeds_if_every_reply_takes_three_seconds(runner, tmp_path):
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(("seconds", "logins_lost_for"), [(4, 0), (0.01, 70)], ids=["slow replies", "lost packets"])
+def test_login_succeeds_while_the_bmc_responds_at_all(runner, tmp_path, seconds, logins_lost_for):
+    lost_until = time.monotonic() + logins_lost_for
+
     def delay(request, client):
+        if request[0][4] != 0 and time.monotonic() < lost_until:  # Only the first step of a login has this format.
+            return
         with socket.socket(type=socket.SOCK_DGRAM) as upstream:
             upstream.settimeout(10)
             upstream.sendto(request[0], ("127.0.0.1", port))
             reply = upstream.recv(1024)
-        time.sleep(3)
+        time.sleep(seconds)
         request[1].sendto(reply, client)
 
     runner.clock = run.JobClock()
