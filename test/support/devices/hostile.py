@@ -121,9 +121,11 @@ class EchoingAmt(amt.Amt):
 
     def challenge(self, request, method, path, query):
         self.text = echo(*request.headers.values(), *self.secrets.values())
+        # The client sends its Digest login only after a challenge.
+        return None if "Authorization" in request.headers else super().challenge(request, method, path, query)
 
     def serve(self, request, method):
-        if self.place in _HTTP_RESPONSES:
+        if self.place in _HTTP_RESPONSES and "Authorization" in request.headers:
             _send_echo(self, request, method)
         else:
             super().serve(request, method)
