@@ -60,6 +60,8 @@ _PLAIN_PUNCTUATION: Final = str.maketrans("\u2018\u2019`\u201c\u201d\u2013\u2014
 
 _NAME_KEYS: Final = frozenset({"username", "tokenId", "ca.crt", "tls.crt"})
 """Keys of a Secret whose values grant no access. They are often ordinary words, such as `admin`."""
+_COMMON_WORDS: Final = frozenset({"administrator", "password", "passwordchangerequired", "openbmc"})
+"""Words of many error messages that resemble default passwords. Each one matches only a value that equals it."""
 _PEM_LABEL: Final = re.compile(r"-----[A-Z0-9 ]+-----")
 _MAX_PASSWORD_LENGTH: Final = 128
 """Longer values are keys or tokens. Short pieces of those occur in any text by chance."""
@@ -210,7 +212,12 @@ def _visible_matches(needles: frozenset[_Needle], words: list[_Word]) -> list[_W
     matches = []
     for entries in (pieces, visible) if len(visible) < len(pieces) else (pieces,):
         folded = [piece for _, piece in entries]
-        matches += [entries[index][0] for needle in needles for index in needle.find(folded)]
+        matches += [
+            entries[index][0]
+            for needle in needles
+            for index in needle.find(folded)
+            if folded[index] not in _COMMON_WORDS or folded[index] == needle.value
+        ]
     return [word for word in matches if word.is_visible]
 
 

@@ -112,6 +112,19 @@ def test_text_with_a_part_of_a_passphrase_is_withheld(text):
     assert lines == [WITHHELD, "Log in again"]
 
 
+@pytest.mark.parametrize("password", ["ADMIN", "0penBmc", "Password123!"])
+def test_words_that_many_errors_use_are_shown_unless_the_password_is_echoed(password):
+    secrets = redactor(username="admin", password=password)
+    text = "Base.1.12.PasswordChangeRequired: Ask an Administrator for a new OpenBMC password"
+    assert secrets.quote(text) == f" ({text})"
+    assert password not in secrets.quote(f"{text} instead of {password}")
+
+
+@pytest.mark.parametrize("password", ["password", "my password", "OpenBMC-1"])
+def test_echoed_password_with_a_word_that_many_errors_use_is_withheld(password):
+    assert redactor(password=password).quote(f"Login with {password} failed") == f" ({WITHHELD})"
+
+
 def test_result_does_not_show_which_word_of_a_message_is_the_password():
     message = "Unable to change the power state of the server"
     assert {redactor(password=word).quote(message) for word in message.split()} == {f" ({WITHHELD})"}
