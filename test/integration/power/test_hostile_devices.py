@@ -158,7 +158,12 @@ def test_large_talos_reply_is_neither_read_nor_decompressed(open_driver, tmp_pat
             return bytes(MIB)
 
     replies = []
-    monkeypatch.setattr(talos, "unary_call", lambda *call, **options: replies.append(tls.unary_call(*call, **options)))
+
+    def record_reply(*call, **options):
+        replies.append(tls.unary_call(*call, **options))
+        return replies[-1]
+
+    monkeypatch.setattr(talos, "unary_call", record_reply)
     with Flooding(tmp_path) as machine, contextlib.suppress(PowerError):
         monkeypatch.setattr(talos, "_PORT", machine.port)
         open_driver("talos", machine.settings(), machine.secrets).read()
