@@ -119,6 +119,8 @@ ANNOTATION_LAST_ADDRESS: Final = f"{GROUP}/last-address"
 """For Wake-on-LAN slots: the machine's IP address when it was last ready. Packets are sent to that subnet."""
 ANNOTATION_POWER_DEVICES: Final = f"{GROUP}/power-devices"
 """Digests of the power devices that the slot has been using. It keeps them if another slot refers to them too."""
+ANNOTATION_SHARED_DEVICES: Final = f"{GROUP}/shared-devices"
+"""Power devices that another slot used while its machine may have been on. Remove it to confirm the slot's devices."""
 ANNOTATION_PROBE: Final = f"{GROUP}/probe"
 """Set by users on a slot. Each new value queries the power device. A value that starts with `debug-` also logs it."""
 ANNOTATION_PROBE_RESULT: Final = f"{GROUP}/probed"
@@ -140,6 +142,7 @@ OPERATOR_ONLY_ANNOTATIONS: Final = (
     ANNOTATION_SHUTDOWN_RECORD,
     ANNOTATION_LAST_RECLAIM,
     ANNOTATION_POWER_DEVICES,
+    ANNOTATION_SHARED_DEVICES,
 )
 """Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
 

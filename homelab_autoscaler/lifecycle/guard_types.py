@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
     from homelab_autoscaler.phase import Operation
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.device_conflicts import DeviceConflict
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict
     from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 
@@ -96,7 +96,7 @@ class OperatorState:
         """Return whether any slot has this name as its `kubernetesNodeName`."""
         return True
 
-    def contested_device(self, _slot: Node, _operation: Operation, /) -> DeviceConflict | None:
+    def contested_device(self, _slot: Node, _operation: Operation, /) -> DeviceConflict | FormerConflict | None:
         """Return a conflict over a power device that forbids the operation, or None."""
         return None
 

@@ -10,7 +10,12 @@ from homelab_autoscaler.lifecycle.guard_types import OperatorState
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
+from homelab_autoscaler.slot.device_conflicts import (
+    devices_of_slot,
+    find_device_conflicts,
+    find_former_conflict,
+    index_by_device,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -24,7 +29,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
-    from homelab_autoscaler.slot.device_conflicts import DeviceConflict, SlotsByDevice
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict, SlotsByDevice
 
 
 class RunningOperatorState(OperatorState):
@@ -48,11 +53,11 @@ class RunningOperatorState(OperatorState):
         """Look the Node name up in the cache."""
         return bool(self._deps.slots_for_node(node_name))
 
-    def contested_device(self, slot: Node, operation: Operation, /) -> DeviceConflict | None:
+    def contested_device(self, slot: Node, operation: Operation, /) -> DeviceConflict | FormerConflict | None:
         """Compare the slot's devices with those of all other slots.
 
         The slot that keeps a device may still be the one with the wrong address. So it must not send a command that
-        would harm the other slot's machine.
+        would harm the other slot's machine, even after the other slot was deleted.
         """
         deps = self._deps
         slots_by_device: SlotsByDevice = deps.slots_for_device
@@ -66,7 +71,7 @@ class RunningOperatorState(OperatorState):
             other = snapshots.read(conflict.other.namespace, conflict.other.name)
             if other and (other.is_reclaimed or (operation is Operation.SHUTDOWN_NODE and other.may_be_running)):
                 return conflict
-        return None
+        return find_former_conflict(slot) if operation is Operation.SHUTDOWN_NODE else None
 
     def schedule_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
         """Evaluate the snapshot's schedules."""

@@ -66,6 +66,28 @@ class DeviceConflict:
         return f"{self.path}: {self.problem}. {self.fix}"
 
 
+@dataclass(frozen=True, slots=True)
+class FormerConflict:
+    """A device that a deleted slot also used. It may still belong to that slot's machine, which was left on."""
+
+    slot: Node
+    path: str
+    device: Device
+
+    @property
+    def problem(self) -> str:
+        """The conflict in words."""
+        return f"{self.device} was also used by a slot that was deleted while its machine may have been on"
+
+    @property
+    def fix(self) -> str:
+        """What the user should do."""
+        return (
+            "Correct this slot. If the device belongs to its machine, run `kubectl annotate "
+            f"nodes.{names.GROUP} {self.slot.name} -n {self.slot.namespace} {names.ANNOTATION_SHARED_DEVICES}-`"
+        )
+
+
 def find_device_conflicts(slot: Node, slots_by_device: SlotsByDevice) -> list[DeviceConflict]:
     """Return a conflict for each device of the slot and each other slot that uses it.
 
@@ -84,6 +106,29 @@ def find_device_conflicts(slot: Node, slots_by_device: SlotsByDevice) -> list[De
 def find_lost_device(slot: Node, slots_by_device: SlotsByDevice) -> DeviceConflict | None:
     """Return a conflict in which the other slot keeps the device, or None. Such a conflict makes the slot invalid."""
     return next((entry for entry in find_device_conflicts(slot, slots_by_device) if not entry.keeps_device), None)
+
+
+def find_former_conflict(slot: Node) -> FormerConflict | None:
+    """Return a device of the slot that is in its `ANNOTATION_SHARED_DEVICES`, or None."""
+    record = slot.metadata.annotations.get(names.ANNOTATION_SHARED_DEVICES, "")
+    shared = (FormerConflict(slot, *entry) for entry in devices_of_slot(slot) if _digest(slot, entry[1]) in record)
+    return next(shared, None)
+
+
+def shared_device_record(slot: Node, conflicts: Iterable[DeviceConflict], exists: Callable[[str], bool]) -> str:
+    """Return the value of `ANNOTATION_SHARED_DEVICES`, whose entries are a device's digest and another slot's UID.
+
+    Args:
+        slot: The slot.
+        conflicts: The slot's conflicts in which the other slot's machine may be on.
+        exists: Whether a slot has this UID. The entry of a deleted slot is kept while `slot` uses the device.
+    """
+    entries = {f"{_digest(slot, conflict.device)}/{conflict.other.uid}" for conflict in conflicts}
+    for entry in slot.metadata.annotations.get(names.ANNOTATION_SHARED_DEVICES, "").split():
+        digest, _, uid = entry.partition("/")
+        if digest in device_record(slot).split() and not exists(uid):
+            entries.add(entry)
+    return " ".join(sorted(entries))
 
 
 def devices_of_slot(slot: Node) -> Iterator[tuple[str, Device]]:

@@ -28,10 +28,12 @@ from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.slot_schedule import has_lost_schedule
-from homelab_autoscaler.slot.device_conflicts import device_record
+from homelab_autoscaler.slot.device_conflicts import device_record, find_device_conflicts, shared_device_record
 
 if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
@@ -186,6 +188,25 @@ def record_power_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         return CONTINUE
     patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_POWER_DEVICES: record or None}})
     return stop_and_requeue(deps, snapshot)
+
+
+def record_shared_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Record which power devices another slot uses too, so that deleting that slot does not allow a shutdown."""
+    return stop_and_requeue(deps, snapshot) if update_shared_devices(deps, snapshot.slot) else CONTINUE
+
+
+def update_shared_devices(deps: Dependencies, slot: Node) -> bool:
+    """Bring a slot's `shared-devices` annotation up to date. Return True if the slot was patched."""
+    conflicts = []
+    for conflict in find_device_conflicts(slot, deps.slots_for_device):
+        other = deps.snapshots.read(conflict.other.namespace, conflict.other.name)
+        if other is None or other.is_reclaimed or other.may_be_running:
+            conflicts.append(conflict)
+    record = shared_device_record(slot, conflicts, lambda uid: any(other.uid == uid for other in deps.slots.list()))
+    if record == slot.metadata.annotations.get(names.ANNOTATION_SHARED_DEVICES, ""):
+        return False
+    patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_SHARED_DEVICES: record or None}})
+    return True
 
 
 def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

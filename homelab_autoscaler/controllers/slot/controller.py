@@ -53,6 +53,7 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     cleanup.delete_tampered_jobs,
     power_on.record_power_on,
     operations.watch_unsuspended_job,
+    cleanup.record_shared_devices,
 )
 """These run first, even for a misconfigured or reclaimed slot.
 

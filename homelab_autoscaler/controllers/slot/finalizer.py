@@ -18,7 +18,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot import cleanup, conditions
 from homelab_autoscaler.controllers.slot.result import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch
@@ -30,12 +30,13 @@ from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
-    from homelab_autoscaler.slot.device_conflicts import DeviceConflict
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict
 
 log = structlog.get_logger(__name__)
 
@@ -47,6 +48,9 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     if names.FINALIZER_SLOT not in slot.metadata.finalizers:
         # The finalizer is already gone, for example removed by a user. Keep managing a machine that may be on.
         return not (claim_holds_machine or snapshot.has_pending_shutdown)
+    others = {entry.other.uid: entry.other for entry in find_device_conflicts(slot, deps.slots_for_device)}
+    for other in others.values():
+        cleanup.update_shared_devices(deps, other)  # The other slot may not be reconciled before this one is gone.
     conflict = None if snapshot.reclaim else RunningOperatorState(deps).contested_device(slot, Operation.SHUTDOWN_NODE)
     if conflict is not None:
         _give_up_shutdown(deps, snapshot, conflict)
@@ -76,7 +80,7 @@ def _abandon_claims(deps: Dependencies, snapshot: SlotSnapshot) -> None:
                 deps.client.patch(NodeClaim, claim.name, claim.namespace, patch)
 
 
-def _give_up_shutdown(deps: Dependencies, snapshot: SlotSnapshot, conflict: DeviceConflict) -> None:
+def _give_up_shutdown(deps: Dependencies, snapshot: SlotSnapshot, conflict: DeviceConflict | FormerConflict) -> None:
     """Leave the machine of a deleted slot as it is, because its power device may belong to another machine."""
     for job in snapshot.unfinished_jobs():
         deps.jobs.delete(job)

@@ -116,3 +116,37 @@ def test_contested_slot_is_deleted_without_a_shutdown(cluster, recorded, deleted
     (remaining,) = slot_names(cluster)
     assert invalid(cluster, remaining) is None
     assert [claim.uid for claim in cluster.claims() if claim.holds_machine] == [claims[remaining].uid]
+
+
+@pytest.mark.matrix(short=1)
+@pytest.mark.parametrize("how", ["delete", "remove finalizer", "operator down"])
+@pytest.mark.parametrize("recorded", [False, True])
+def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, recorded, how):
+    claims = contest_between_running_machines(cluster, recorded=recorded)
+    if how == "operator down":
+        cluster.kill_operator()
+        cluster.annotate(cluster.slot("old"), {names.ANNOTATION_SHARED_DEVICES: None})
+    if how == "remove finalizer":
+        cluster.client.patch(Node, "new", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
+    cluster.client.delete(Node, "new", NAMESPACE)
+    if how == "operator down":
+        cluster.start()
+    cluster.delete_claim(claims["old"])
+    cluster.run(120)
+
+    assert (cluster.power("old"), cluster.power("new")) == ("up", "up")
+    assert f"{names.ANNOTATION_SHARED_DEVICES}-" in cluster.condition(cluster.slot("old"), "NeedsHuman").message
+    point_at(cluster, "old", "old")
+    cluster.until("off", lambda: cluster.power("old") == "off", within=120)
+    assert cluster.power("new") == "up"
+
+
+def test_correct_slot_powers_off_after_the_user_confirms_its_device(cluster):
+    claims = contest_between_running_machines(cluster, recorded=True)
+    cluster.client.delete(Node, "old", NAMESPACE)
+    cluster.delete_claim(claims["new"])
+    cluster.until("the slot is gone", lambda: "old" not in slot_names(cluster), within=30)
+
+    cluster.annotate(cluster.slot("new"), {names.ANNOTATION_SHARED_DEVICES: None})
+
+    cluster.until("off", lambda: cluster.power("new") == "off", within=120)

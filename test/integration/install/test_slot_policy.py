@@ -25,6 +25,7 @@ RECORDS = {
         "shutdown-ledger",
         "last-reclaim",
         "power-devices",
+        "shared-devices",
     )
 }
 DENIAL = "only the operator can set or change the annotation"
