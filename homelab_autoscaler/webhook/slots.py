@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.driver_catalog import DRIVERS
+from homelab_api.driver_catalog import DRIVERS, is_relay
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.provider.template import missing_capacity_message
@@ -83,7 +83,7 @@ class SlotValidator:
         ]
         warnings = list(self._warnings(slot))
         if old is None or old.spec.power != slot.spec.power:
-            warnings += _power_warnings(slot)
+            warnings += (*_power_warnings(slot), *_startup_warnings(slot))
         if conflicts and not causes:
             warnings.append(str(conflicts[0]))
         if causes:
@@ -186,6 +186,19 @@ def _power_warnings(slot: Node) -> Iterable[str]:
         # Most smart plugs have no HTTPS, so their owners could not act on this warning.
         if DRIVERS[driver].two_way and str(settings.get("address")).startswith("http:"):
             yield f"{path}.address is not encrypted, so others on the network can take over the device. Use https://"
+
+
+def _startup_warnings(slot: Node) -> Iterable[str]:
+    """Warn about a startup that cannot boot the machine from the state in which the shutdown leaves it."""
+    power = slot.spec.power
+    if power is None or power.startup is None or power.shutdown is None or not power.has_known_driver(power.startup):
+        return
+    (path, driver, settings), *shutdown = power.drivers()
+    removes_power = any(is_relay(name, step) for _, name, step in shutdown)
+    if driver == "wakeOnLan" and removes_power:
+        yield f"{path} cannot boot a machine whose power the shutdown removes. Use the same relay for the startup"
+    elif is_relay(driver, settings) and not removes_power and not settings.get("idleBelowWatts"):
+        yield f"{path} cannot boot the machine while the relay is on. Set idleBelowWatts, or add it to the shutdown"
 
 
 class GroupValidator:

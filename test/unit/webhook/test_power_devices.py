@@ -195,3 +195,19 @@ def test_risky_setting_causes_a_warning_when_the_power_settings_change(driver, f
         assert errors == {}
         assert warning.startswith(f"spec.power.shutdown.sequence[1].{field} ")
     assert review(safe) == review(risky, old=risky) == ({}, [])
+
+
+@pytest.mark.parametrize(
+    ("startup", "last_step", "warns"),
+    [
+        (shelly(), None, True),
+        (wol(), shelly(idleBelowWatts=8), True),
+        (shelly(idleBelowWatts=8), None, False),
+        (shelly(), shelly(idleBelowWatts=8), False),
+        (wol(), None, False),
+    ],
+)
+def test_startup_that_cannot_undo_the_shutdown_causes_a_warning(startup, last_step, warns):
+    shutdown = {"sequence": [ssh(), last_step]} if last_step else ssh()
+    _, warnings = review(slot("a", {"startup": startup, "shutdown": shutdown}))
+    assert any("cannot boot" in text for text in warnings) == warns
