@@ -699,6 +699,11 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/power-devices. Remove it from
       your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices''
+      in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

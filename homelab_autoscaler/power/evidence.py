@@ -201,9 +201,13 @@ class Evidence:
         elif state in _ALIVE_STATES or (state is None and not succeeded):
             self._objections[state or DeviceState.UNKNOWN] = driver
 
-    def machine_answers(self) -> bool:
-        """Return whether the machine's operating system accepts a connection right now."""
-        if not any(_accepts_connection(address) for address in self._machine_ports):
+    def grace_left(self) -> float:
+        """Return the seconds that the operating system still has to finish the shutdown of an earlier step."""
+        return max(0, self._grace_until - self._clock.monotonic())
+
+    def machine_answers(self, *, refusal_counts: bool = True) -> bool:
+        """Return whether the machine answers a connection attempt right now. Only a running kernel refuses one."""
+        if not any(_answers(address, refusal_counts=refusal_counts) for address in self._machine_ports):
             return False
         self._check_meters()
         return True
@@ -233,9 +237,9 @@ class Evidence:
         elif policy.while_running or policy.if_unsupported:
             self._require_no_objection(_RUNNING_STATES | {DeviceState.UNKNOWN})
             self._require_time_for_grace(deadline)
-            self._clock.wait(max(0, self._grace_until - self._clock.monotonic()))
+            self._clock.wait(self.grace_left())
             if self._grace_until > -math.inf:
-                self._require_no_connection()
+                self._require_no_connection(refusal_counts=False)  # The permission covers a shutdown that hangs.
         elif policy.idle_below_watts is not None and read_meter is not None:
             self._wait_until_idle(self.meter(policy), read_meter, deadline)
         else:
@@ -255,7 +259,7 @@ class Evidence:
                 if not meter.verified:
                     raise _not_removed_error(UNVERIFIED_METER)
                 read_meter()  # The connection attempts took time.
-                if meter.shows_idle(self._alive_at, now):
+                if meter.shows_idle(self._alive_at, self._clock.monotonic()):
                     return
             last_report_at = max(last_report_at, meter.latest.at if meter.latest else -math.inf)
             if now >= min(deadline, last_report_at + MAX_REPORT_INTERVAL):
@@ -276,10 +280,10 @@ class Evidence:
                 f"the Job has no time to wait {SHUTDOWN_GRACE:.0f}s for the shutdown. Increase timeoutSeconds"
             )
 
-    def _require_no_connection(self) -> None:
-        if self.machine_answers():
+    def _require_no_connection(self, *, refusal_counts: bool = True) -> None:
+        if self.machine_answers(refusal_counts=refusal_counts):
             raise MachineRunningError(
-                "power was not removed, because the machine accepts connections. Check that it does not reboot"
+                "power was not removed, because the machine still responds. Check that it does not reboot"
             )
 
     def _check_meters(self) -> None:
@@ -309,9 +313,11 @@ def _describe_missing_evidence(meter: MeterHistory, now: float) -> str:
     return "the meter made too few low reports in time. Make it report more often, or increase timeoutSeconds"
 
 
-def _accepts_connection(address: tuple[str, int]) -> bool:
+def _answers(address: tuple[str, int], *, refusal_counts: bool) -> bool:
     try:
         socket.create_connection(address, _CONNECT_TIMEOUT).close()
+    except ConnectionRefusedError:
+        return refusal_counts
     except (OSError, UnicodeError):
         return False
     return True

@@ -91,7 +91,7 @@ class RelaySwitcher(PowerSwitcher):
             try:
                 self._read_meter_and_raise_if_running()
                 if self._evidence.machine_answers():
-                    return "the machine is already on and accepts connections"
+                    return "the machine is already on and responds"
                 self._switch(self._driver.power_off, DeviceState.OFF)
             except MachineRunningError:
                 meter = self._evidence.meter(policy)
@@ -164,9 +164,13 @@ class RelaySwitcher(PowerSwitcher):
             if report is not None and not meter.is_low:
                 return f"the relay is on, and the machine draws {report.watts:.0f} W"
             if report is not None and report.at >= on_at + POWER_DRAW_TIMEOUT:
+                if self._evidence.machine_answers():
+                    return f"the machine responds, but its meter reads only {report.watts:.0f} W. Check the meter"
+                # The machine may be booting behind a dead meter, which the next shutdown Job must not trust.
+                self._driver.context.meter_verdict.unreliable |= report.watts == 0
                 raise UnconfirmedError(
                     f"the relay is on, but the machine draws only {report.watts:.0f} W. Set the machine's firmware to "
-                    "power on when power returns"
+                    "power on when power returns. If the machine runs, check the meter"
                 )
             last_report_at = max(last_report_at, report.at) if report else last_report_at
             if now >= min(self._deadline - _SWITCH_TIME, last_report_at + MAX_REPORT_INTERVAL):

@@ -119,7 +119,7 @@ class PowerRequest:
         timeout: Seconds from the Job's start until it is terminated.
         debug: Whether a query writes a transcript to the pod's log.
         verified_meters: The `meter_id` of each meter that has measured the running machine in an earlier Job.
-        machine_ports: For a startup through a relay, the `machine_port` of each shutdown step.
+        machine_ports: For a startup, the `machine_port` of each shutdown step.
     """
 
     action: Action

@@ -119,6 +119,10 @@ class PowerSwitcher:
             initial = self._initial_state()
         else:
             initial = self._initial_state({DeviceState.POWERING_OFF: max(force_after, SETTLE_PERIOD)})
+        if initial is DeviceState.ON and self._driver.is_toggle(self._driver.power_off):
+            # The state may lag behind the shutdown of an earlier step. The button would then start the machine again.
+            grace = min(self._evidence.grace_left(), (self._deadline - self._clock.monotonic()) / 2)
+            initial = self._initial_state({DeviceState.ON: grace}) if grace > SETTLE_PERIOD else initial
         if initial is DeviceState.OFF:
             return _already_in_state_message(DeviceState.OFF)
         if initial is DeviceState.NO_RESPONSE:
@@ -187,10 +191,8 @@ class PowerSwitcher:
             command: A method of the driver.
             target: The state that the command leads to.
         """
-        if self._driver.is_toggle(command) and not self._is_settled():
-            raise CommandRejectedError(
-                "the power button was not pressed, because the power state is unknown. Check the power sensor"
-            )
+        if self._driver.is_toggle(command):
+            self._require_safe_toggle(target)
         repeat_period, pause = REPEAT_PERIOD, _FIRST_POLL_INTERVAL
         self._may_have_effect = False
         while (error := self._try_command(command)) is not None:
@@ -203,6 +205,15 @@ class PowerSwitcher:
             self._poll_interval, pause = pause, min(POLL_INTERVAL, pause * 2)
             if self._took_effect(command, target, error, period):
                 return
+
+    def _require_safe_toggle(self, target: DeviceState) -> None:
+        if not self._is_settled():
+            problem = "the power state is unknown"
+        elif target is DeviceState.ON and self._evidence.machine_answers(refusal_counts=False):
+            problem = "the machine accepts connections although it is reported as off"
+        else:
+            return
+        raise CommandRejectedError(f"the power button was not pressed, because {problem}. Check the power sensor")
 
     def _took_effect(self, command: Callable[[], None], target: DeviceState, error: PowerError, period: float) -> bool:
         """Read the state back after a command ended with `error`. Return False if the command should be repeated.

@@ -105,7 +105,7 @@ def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
     )
     steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
     request = _power_request(slot, action, steps, timeout)
-    if action is Action.ON and any(step.meter_id for step in steps):
+    if action is Action.ON:
         ports = tuple(port for step in driver_steps(spec.power, Action.OFF) if (port := step.machine_port))
         request = replace(request, machine_ports=ports)
     if isinstance(action_spec, PowerOn):

@@ -3,6 +3,7 @@
 The model knows when the operating system really runs, so a test can tell whether removing power lost data.
 """
 
+import io
 import math
 from dataclasses import dataclass
 from unittest.mock import patch
@@ -110,11 +111,17 @@ class World:
         drivers = {"ssh": _SshDriver, "plug": _PlugDriver, "redfish": _BmcDriver}
         with (
             patch.object(run, "driver_class", lambda name, _settings: drivers[name]),
-            patch.object(evidence, "_accepts_connection", lambda _: self.network_state() is DeviceState.ON),
+            patch.object(evidence.socket, "create_connection", self._connect),
         ):
             code, text = run.execute_request(request, context)
         message = run.termination_message(code, text, context)
         return code, message, MeterVerdict.from_message(message)
+
+    def _connect(self, *_):
+        state = self.network_state()
+        if state is not DeviceState.ON:
+            raise TimeoutError if state is DeviceState.NO_RESPONSE else ConnectionRefusedError
+        return io.BytesIO()
 
     def uptime(self, at):
         """Return for how long the machine has been running at a time, or None if it is off."""

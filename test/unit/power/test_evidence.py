@@ -131,7 +131,7 @@ def test_property_holds(prop, examples):
     check(prop, max_examples=examples)
 
 
-def _do_nothing(*_):
+def _do_nothing(*_, **__):
     return None
 
 
@@ -216,6 +216,26 @@ def test_startup_withdraws_the_record_of_a_meter_that_misses_a_running_machine()
     assert "already on" in message
 
 
+def test_startup_does_not_cycle_a_machine_that_refuses_connections():
+    world = World(HANGS_WITH_NETWORK, STUCK)
+    world.shut_down()
+    world.wait(10)
+    assert world.run(Action.ON, METERED, verified=True)[2] == UNRELIABLE
+    assert world.cuts == []
+
+
+def test_startup_succeeds_if_the_machine_boots_although_its_meter_is_stuck():
+    world = World(OFF, Meter("stuck", value=3), relay_on=False)
+    assert world.run(Action.ON, METERED, verified=True)[::2] == (ExitCode.DONE, UNRELIABLE)
+
+
+def test_shutdown_after_a_failed_startup_does_not_trust_a_meter_that_stayed_at_zero():
+    world = World(replace(OFF, reachable=False), STUCK, relay_on=False)
+    code, _, verdict = world.run(Action.ON, METERED, verified=True)
+    world.run(Action.OFF, SSH, METERED, verified=not verdict.unreliable)
+    assert (code, world.cuts) == (ExitCode.UNCONFIRMED, [])
+
+
 @pytest.mark.parametrize(
     ("meter", "code", "verdict"), [(Meter(), ExitCode.DONE, VERIFIED), (STUCK, ExitCode.SETTING, UNRELIABLE)]
 )
@@ -254,6 +274,13 @@ def test_long_wait_after_a_hung_step_leaves_time_for_the_relay():
     world = World(HANGS_WITH_NETWORK)
     assert world.run(Action.OFF, replace(SSH, then_wait=120), CUT_RUNNING)[0] is ExitCode.DONE
     assert world.now < 290
+
+
+def test_report_that_became_old_during_the_connection_attempts_does_not_count(monkeypatch):
+    world = World(OFF, Meter(interval=120))
+    monkeypatch.setattr(evidence, "_answers", lambda *_, **__: world.wait(14.9))
+    world.run(Action.ON, METERED, verified=True)
+    assert all(at % 120 <= evidence.FRESH_AGE for at in world.cuts)
 
 
 @pytest.mark.parametrize("age", [-3600, -3, math.nan, math.inf])

@@ -1,5 +1,7 @@
 """Retries, confirmation and forced power-off, which all drivers share."""
 
+import socket
+
 import pytest
 
 from homelab_api.drivers import GracefulShutdownSettings
@@ -17,7 +19,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
     UnreachableError,
 )
-from homelab_autoscaler.power.evidence import ForceOffPolicy
+from homelab_autoscaler.power.evidence import Evidence, ForceOffPolicy
 from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 from homelab_autoscaler.power.switching import PowerSwitcher
 
@@ -339,6 +341,25 @@ def test_toggle_is_not_sent_unless_the_state_is_known(device, state):
     with pytest.raises(CommandRejectedError, match="was not pressed"):
         power_on(device)
     assert device.command_log == []
+
+
+def test_button_is_not_pressed_to_start_a_machine_that_accepts_connections(device):
+    device.is_toggle = lambda _: True
+    with socket.create_server(("127.0.0.1", 0)) as sshd:
+        switcher = PowerSwitcher(device, 100, Evidence(device.context, machine_ports=[sshd.getsockname()]))
+        with pytest.raises(CommandRejectedError, match="accepts connections"):
+            switcher.power_on(ForceOffPolicy())
+    assert device.command_log == []
+
+
+@pytest.mark.parametrize(("lagging_reads", "commands"), [(12, []), (100, ["off"])])
+def test_button_is_pressed_only_after_the_previous_step_had_time_to_finish(device, lagging_reads, commands):
+    device.is_toggle = lambda _: True
+    device.scripted_reads = [DeviceState.ON] * lagging_reads
+    evidence = Evidence(device.context)
+    evidence.end_step("ssh", succeeded=True)
+    PowerSwitcher(device, 400, evidence).power_off(ForceOffPolicy())
+    assert device.commands() == commands
 
 
 def test_command_can_teach_a_device_its_state_but_a_probe_fails_without_one(device):
