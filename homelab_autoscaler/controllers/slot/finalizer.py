@@ -51,7 +51,9 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     others = {entry.other.uid: entry.other for entry in find_device_conflicts(slot, deps.slots_for_device)}
     for other in others.values():
         cleanup.update_shared_devices(deps, other)  # The other slot may not be reconciled before this one is gone.
-    conflict = None if snapshot.reclaim else RunningOperatorState(deps).contested_device(slot, Operation.SHUTDOWN_NODE)
+    # A newer operator version may identify the devices of an unsupported spec differently.
+    must_wait = snapshot.reclaim or slot.spec.unsupported_reason
+    conflict = None if must_wait else RunningOperatorState(deps).contested_device(slot, Operation.SHUTDOWN_NODE)
     if conflict is not None:
         _give_up_shutdown(deps, snapshot, conflict)
     if conflict is not None or conditions.is_abandoned(slot):

@@ -94,11 +94,11 @@ class HomeAssistantDriver(Driver):
         return _STATES.get(entity.state, DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
-        """Turn the switch on, press the button or start the script."""
+        """Turn on the switch, press the button or start the script."""
         self._call(self._action or "turn_on")
 
     def power_off(self) -> None:
-        """Turn the switch off, press the button or start the script."""
+        """Turn off the switch, press the button or start the script."""
         if self._action and self._settings.off_effect is None:
             raise SettingError(f"the effect of {self._entity} on a running machine is unknown. Set offEffect")
         self._call(self._action or "turn_off")
