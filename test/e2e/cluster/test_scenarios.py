@@ -154,7 +154,7 @@ def test_manual_claim_powers_on_only_its_machine_through_a_driver(pool, installa
     installation.command("claim", machine.name, IN_POOLS)
     assert pool.until_ready(machine)["spec"]["call"] == "Manual"
     assert machine.node()["metadata"]["labels"][names.LABEL_GROUP] == GROUP
-    transcript = installation.command("power", "status", machine.name, "--debug", IN_POOLS).stdout
+    transcript = installation.command("power", "status", machine.name, "--debug", IN_POOLS)
     assert 'PowerState: "On"' in transcript
 
     installation.command("unclaim", machine.name, IN_POOLS)
