@@ -42,7 +42,8 @@ def init(
             metavar="[NODE:]DRIVER.FIELD=VALUE",
             help="A driver setting or user name, such as ipmi.address=10.0.0.21 or http.powerOn.path=/on. "
             "For ssh+ssh or two scripts, write startup or "
-            "shutdown as the DRIVER. Can be repeated.",
+            "shutdown as the DRIVER. Can be repeated. For ESPHome, Turing Pi and MikroTik, see "
+            "docs/guides/power/http-recipes.md.",
         ),
     ] = None,
     secret_files: Annotated[

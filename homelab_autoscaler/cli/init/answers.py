@@ -28,7 +28,10 @@ _OPERATIONS: Final = ("startup", "shutdown")
 _TYPES: Final[dict[str, tuple[Any, str]]] = {
     "integer": (int, "a whole number"),
     "boolean": (bool, "true or false"),
-    "object": (dict[str, JsonValue], "a YAML object, such as {method: POST, path: /on}"),
+    "object": (
+        dict[str, JsonValue],
+        'a YAML object, such as {method: POST, path: "/set?on=1"}. Quote a path that has a query',
+    ),
 }
 """For each OpenAPI type, the Python type and its description."""
 
@@ -77,16 +80,21 @@ def convert(driver: str, name: str, text: str) -> Any:
     """Convert text to the type of a driver's field. `name` can be a dotted path, and an object is written as YAML.
 
     Raises:
-        UsageError: The text is not of that type.
+        UsageError: The text is not of that type, or is not one of the field's choices.
     """
-    kind = field_schema(driver, name)["type"]
+    schema = field_schema(driver, name)
+    kind = schema["type"]
+    if kind == "string" and text not in schema.get("enum", [text]):
+        raise UsageError(f'{driver}.{name} must be one of {", ".join(schema["enum"])}, not "{text}"')
     if kind == "array":
         return text.split(",")
     python_type, expected = _TYPES.get(kind, (str, "text"))
     try:
-        return TypeAdapter(python_type).validate_python(yaml.safe_load(text) if kind == "object" else text)
+        # The objects hold only text. This loader does not turn ON into a boolean, or 1 into a number.
+        value = yaml.load(text, yaml.BaseLoader) if kind == "object" else text  # noqa: S506 - it builds no objects
+        return TypeAdapter(python_type).validate_python(value)
     except (ValidationError, yaml.YAMLError):
-        raise UsageError(f'{driver}.{name} must be {expected}, not "{text}"') from None
+        raise UsageError(f'{driver}.{name} is "{text}", but must be {expected}') from None
 
 
 def contradicts(driver: str, current: JsonObject, wanted: JsonObject, prefix: str = "") -> bool:

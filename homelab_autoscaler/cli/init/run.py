@@ -49,7 +49,7 @@ _METHOD_DESCRIPTIONS: Final = {
     "ipmi": "a server's BMC with IPMI",
     "redfish": "a server's BMC with Redfish (iDRAC, iLO, OpenBMC), or PiKVM",
     "amt": "Intel AMT (vPro). Without Intel LMS on the machine, enter amt+ssh",
-    "plug+ssh": "a Shelly, Tasmota or Home Assistant plug, shut down over SSH",
+    "plug+ssh": "a Shelly, Tasmota or Home Assistant plug. For a button or script, enter plug",
     "mqtt+ssh": "a smart plug on MQTT, shut down over SSH",
     "proxmox": "a Proxmox VE virtual machine",
     "wakeOnLan+talos": "Wake-on-LAN, shut down through the Talos API",
@@ -258,7 +258,7 @@ class Init:
         choices = {str(number): str(method) for number, method in enumerate(suggested_methods(), 1)}
         self._terminal.print(f"\nHow is {node_name} powered on and off?")
         for number, method in choices.items():
-            self._terminal.print(f"  {number}  {method:16} {_METHOD_DESCRIPTIONS.get(method, '')}")
+            self._terminal.print(f"  {number:>2}  {method:16} {_METHOD_DESCRIPTIONS.get(method, '')}")
         answer = self._terminal.ask(
             "Number, or a power-on and a power-off driver such as ipmi+ssh", str(self._last_method)
         )

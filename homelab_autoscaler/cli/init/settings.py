@@ -123,6 +123,8 @@ class DeviceForm:
         if self.values.get("profile") == "custom":
             for name in ("commandOid", "onValue", "offValue"):
                 self._ask(name)
+        if self.values.get("profile") == "poe":
+            self._ask("group", "Group of the port. To find it and the outlet, see docs/guides/power/poe.md.")
         if "{outlet}" in self.values.get("commandOid", "{outlet}"):
             self._ask("outlet")
         self._offer("version")
@@ -131,7 +133,7 @@ class DeviceForm:
             self._ask("privProtocol")
 
     def _fill_http(self) -> None:
-        if self.session.terminal.is_interactive:
+        if not {"powerOn", "powerOff"} & self.values.keys():
             self.session.terminal.print(f"  {_HTTP_HINT}")
         if self.operation == "startup":
             self._ask("powerOn", f"Request that powers on. {_HTTP_EXAMPLE}")
@@ -142,7 +144,7 @@ class DeviceForm:
         if "powerOff" in self.values:
             self._ask("offEffect")
         self._offer(
-            "status", "Request that reads the state, such as {path: /state, onValues: ['1'], offValues: ['0']}."
+            "status", "Request that reads the state, such as {path: /led, field: state, onValues: [1], offValues: [0]}."
         )
         if "status" in self.values:
             self._offer("toggle", "Enter true if the requests reverse the state, as a power button does.")
@@ -220,8 +222,13 @@ class DeviceForm:
         if terminal.is_interactive:
             terminal.print(f"  {description}")
             question = f"  {self.driver}.{name}{' (Enter to skip)' if is_optional else ''}"
-            if answer := terminal.ask(question, "" if is_optional else default and str(default)):
-                self.values[name] = convert(self.driver, name, answer)
+            while answer := terminal.ask(question, "" if is_optional else default and str(default)):
+                try:
+                    self.values[name] = convert(self.driver, name, answer)
+                except UsageError as error:
+                    terminal.print(f"  {error}.")
+                else:
+                    return
         elif default is None:
             has_two_forms = self.operation == "shutdown" or self.driver == "ssh"
             scope = self.operation if has_two_forms and self.method.on == self.method.off else self.driver
