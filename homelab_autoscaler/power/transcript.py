@@ -14,6 +14,7 @@ from bisect import bisect
 from functools import partial
 from itertools import accumulate, islice
 from typing import TYPE_CHECKING, Final
+from urllib.parse import parse_qsl
 
 from homelab_autoscaler import package_version
 from homelab_autoscaler.power.redaction import REDACTED, WITHHELD
@@ -47,20 +48,22 @@ _SECRET_FIELD: Final = re.compile(
     r"|(?i:key|keys|user|username)[0-9]*$|(?i:(?<![a-z])(?:pin|pw|sid|lat|lon|lng|otp|auth)(?![a-z]))|P(?:in|IN)(?![a-z])"
 )
 """Nothing below a field with such a name is shown."""
-_LABEL_FIELDS: Final = ("name", "Name", "key", "Key", "id")
-"""In a list of settings, such a field names the value next to it."""
+_LOGIN_TYPES: Final = (("auth", "basic"), ("auth", "digest"), ("auth", "bearer"))
+_LABEL_FIELDS: Final = ("name", "Name", "key", "Key", "id", "name_id", "entity_id")
+"""In a list of settings or entities, such a field names the value next to it."""
+_LABELED_FIELDS: Final = ("value", "Value", "state")
 _USEFUL_FIELD: Final = re.compile(
     r"(?i)stat(?:e|us)$|power|watt|energy|unit|health|allow|type|class|version|firmware|^(?:fw|ver|app|gen)(?:_id)?$"
     r"|model|vendor|manufacturer|product|hardware|message|error|reason|resolution|severity|warning|^fault|^detail$"
     r"|^(?:text|value|code|result|(?-i:Command)|source|lock|target|server|location|retry-after|content-encoding)$"
-    r"|@odata|@redfish|^entity_id$|^last_"
+    r"|@odata|@redfish|^entity_id$|^last_|^(?:cmnd|opt)$"
 )
 """A device's text is shown only in these fields, or if it is a `_STATE_WORD`."""
 _STATE_WORD: Final = re.compile(
     r"(?i)on|off|true|false|yes|no|up|down|ok|(?:en|dis)abled|o(?:n|ff)line|running|stopped|unknown|unavailable"
     r"|(?:in)?active|open|closed|standby|paused|ResetType|-?[0-9]{1,3}(?:\.[0-9]+)?|"
 )
-_FREE_TEXT_SETTINGS: Final = frozenset({"command", "headers", "body"})
+_FREE_TEXT_SETTINGS: Final = frozenset({"command", "headers", "body", "query"})
 """Users sometimes write a password into these settings instead of a Secret, so they are treated like a reply."""
 _URL: Final = re.compile(r"((?:https?|mqtts?)://)(?:.*@)?(.*)", re.DOTALL)
 """The scheme, and what follows the login."""
@@ -192,13 +195,10 @@ class Transcript:
 
     def _pieces(self, value: object, depth: int, *, shows_text: bool, field: str = "") -> Iterator[_Piece]:
         """Yield a value in a notation like JSON. `field` is the name of the field that holds it."""
-        if (
-            isinstance(value, dict)
-            and {"value", "Value"} & value.keys()
-            and any(_names_a_secret(value.get(name, "")) for name in _LABEL_FIELDS)
-        ):
-            yield _SYNTAX, REDACTED
-        elif isinstance(value, dict | list | tuple):
+        if field == "path" and shows_text and isinstance(value, str) and "?" in value:
+            path, _, query = value.partition("?")
+            value = {"path": path, "query": dict(parse_qsl(query))}
+        if isinstance(value, dict | list | tuple):
             is_object = isinstance(value, dict)
             list_limit = _MAX_LIST_OBJECTS if isinstance(next(iter(value), None), dict) else _MAX_LIST_ITEMS
             limit = (_MAX_FIELDS if is_object else list_limit) if depth else 0
@@ -208,7 +208,7 @@ class Transcript:
                 yield _SYNTAX, ", " if number else ""
                 if is_object:
                     yield from ((_NAME, str(name)), (_SYNTAX, ": "))
-                if not isinstance(item, bool) and _names_a_secret(name):
+                if _is_secret(name, item, value):
                     yield _SYNTAX, REDACTED
                 else:
                     shows_item = shows_text and name not in _FREE_TEXT_SETTINGS
@@ -229,6 +229,16 @@ class Transcript:
             yield from ((_SYNTAX, f'"{prefix}'), (_VALUE, text), (_SYNTAX, '"'))
         else:
             yield _SYNTAX, '"..."'
+
+
+def _is_secret(name: object, item: object, parent: object) -> bool:
+    """Return whether a field holds a secret, according to its own name or to a label next to it."""
+    if isinstance(item, bool) or (name, item) in _LOGIN_TYPES:
+        return False
+    has_secret_label = isinstance(parent, dict) and any(_names_a_secret(parent.get(key)) for key in _LABEL_FIELDS)
+    if has_secret_label and (name in _LABELED_FIELDS or isinstance(item, int)) and not _STATE_WORD.fullmatch(str(item)):
+        return True
+    return _names_a_secret(name)
 
 
 def _names_a_secret(name: object) -> bool:

@@ -52,6 +52,10 @@ def test_nothing_below_a_field_that_names_a_secret_is_shown(field):
         {"message": "new password: sunshine"},
         {"message": "token = sunshine"},
         [{"Name": "WifiPassword", "Value": "sunshine"}],
+        {"name": "pin", "value": "4711", "default": 4711},
+        {"id": "text-wifi_password", "state": "sunshine"},
+        {"id": "text-1", "name_id": "text/WiFi Password", "value": "sunshine"},
+        {"entity_id": "input_text.wifi_password", "state": "sunshine"},
         {"default": "sunshine"},
         {"Location": "/login?next=sunshine"},
         {"entity_picture": "/api/camera_proxy/camera.door?token=sunshine"},
@@ -72,6 +76,16 @@ def test_settings_are_shown_without_a_password_that_the_user_wrote_into_them():
         "body": "sunshine",
     }
     assert rendered(settings, Recording.note) == '{broker: "mqtt://nas:1883", command: "...", body: "..."}'
+
+
+def test_settings_show_the_login_type_and_the_outlet_in_a_query():
+    settings = {"auth": "basic", "version": "v2c", "path": "/api/bmc?opt=set&node1=0&p=sunshine"}
+    expected = '{auth: "basic", version: "v2c", path: {path: "/api/bmc", query: {opt: "set", node1: "0", p: "..."}}}'
+    assert rendered(settings, Recording.note) == expected
+
+
+def test_reading_is_shown_although_its_entity_sounds_like_a_secret():
+    assert '"4.5"' in rendered({"entity_id": "sensor.wifi_plug_power", "state": "4.5"})
 
 
 def test_setting_is_withheld_only_if_it_contains_a_whole_password():
