@@ -166,6 +166,7 @@ class DriverContext:
     Attributes:
         deadline: The monotonic time by which the current step must have a result.
         quiet_until: The monotonic time before which the step's device asked not to be contacted.
+        login_secret: The name of the Secret with the login of the current step, or None.
         command_sent: Whether a command may have reached a device.
         was_already_on: Whether a power-on succeeded without sending a command.
         reported_state: The power state that the last device reported.
@@ -181,6 +182,7 @@ class DriverContext:
         self.clock = clock
         self.deadline = clock.monotonic() + _DEFAULT_TIMEOUT
         self.quiet_until = 0.0
+        self.login_secret: str | None = None
         self.command_sent = False
         self._command_delivered = False
         self.was_already_on = False
@@ -197,6 +199,12 @@ class DriverContext:
     def quote(self, *texts: str) -> str:
         """Return a device's explanation without secrets, as ` (first text; second text)`, or "" if it has none."""
         return self._redactor.quote(*texts)
+
+    def login_fix(self, also_check: str) -> str:
+        """Return the fix for a rejected login. `also_check` names what else can cause it on this device."""
+        if self.login_secret is None:
+            return "Put the login in a Secret, and set secretName"
+        return f'Check Secret "{self.login_secret}" and {also_check}'
 
     def request_timeout(self) -> float:
         """Return the seconds that a driver may wait for the next answer of its device. Call it for each request."""
@@ -388,7 +396,9 @@ class Driver(ABC):
         Raises:
             PowerError: A power command would fail.
         """
-        if state in {DeviceState.UNKNOWN, DeviceState.NOT_REPORTED}:
+        if state is DeviceState.UNKNOWN:  # For any other device, the probe has failed before.
+            return "the relay is on, but no meter shows whether the machine runs"
+        if state is DeviceState.NOT_REPORTED:
             return "the device responds, but cannot report whether the machine is on"
         return f"the machine is {state}"
 

@@ -246,6 +246,7 @@ def _open_driver(step: DriverStep, context: DriverContext) -> Iterator[tuple[Dri
         while_running=getattr(settings, "cut_running", False),
         meter_id=step.meter_id,
     )
+    context.login_secret = step.settings.get("secretName")
     driver: Driver | None = None
     try:
         driver = driver_type(settings, context)

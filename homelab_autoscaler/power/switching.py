@@ -92,7 +92,10 @@ class PowerSwitcher:
             StoppedError: The Job was asked to terminate.
         """
         del policy  # Only the relay subclass uses it.
-        return self._initial_state({DeviceState.NO_RESPONSE: NO_RESPONSE_PERIOD, DeviceState.UNKNOWN: math.inf})
+        state = self._initial_state({DeviceState.NO_RESPONSE: NO_RESPONSE_PERIOD})
+        if state is DeviceState.UNKNOWN:
+            raise BusyError(f"{self._describe(state)}. To see the device's answer, run `power status --debug`")
+        return state
 
     def power_on(self, policy: ForceOffPolicy) -> str:  # noqa: ARG002 - the relay subclass uses the policy
         """Power the machine on.

@@ -91,6 +91,8 @@ class HomeAssistantDriver(Driver):
             return DeviceState.NOT_REPORTED
         if json_field(entity.attributes, "assumed_state") is True:  # The state only repeats the last command.
             return DeviceState.NOT_REPORTED
+        field = "stateEntity" if self._settings.state_entity else "entity"
+        self.unknown_state_reason = f"the state of {field}{self.context.quote(entity.state)} is neither on nor off"
         return _STATES.get(entity.state, DeviceState.UNKNOWN)
 
     def power_on(self) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import re
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import quote
 from xml.sax.saxutils import escape
@@ -18,6 +19,7 @@ from homelab_api.drivers import Http, HttpAuth
 from homelab_api.http_requests import SECRET_PLACEHOLDER
 from homelab_autoscaler.power.driver import (
     CommandFailedError,
+    CredentialsError,
     DeviceState,
     Driver,
     DriverContext,
@@ -36,6 +38,7 @@ if TYPE_CHECKING:
 
 _MISSPELLED_PLACEHOLDER: Final = re.compile(r"(\$[({]|\{\{) *secret\b[-.:\w ]*[)}]*")
 _HEADER_NAME: Final = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+")
+_SINGLE_VALUE: Final = re.compile(r"[-\w./]+(?: \w+)?")
 _WATTS_PER_UNIT: Final = {"W": 1, "mW": 0.001, "kW": 1000}
 
 
@@ -84,11 +87,13 @@ class HttpDriver(Driver):
         for state, values in ((DeviceState.ON, status.on_values), (DeviceState.OFF, status.off_values)):
             if value.casefold() in map(str.casefold, values):
                 return state
-        self.unknown_state_reason = (
-            f"the value of status{self.context.quote(value)} is in neither onValues nor offValues"
-            if value
-            else "the response has no value for status.field or status.pattern"
-        )
+        if not value:
+            self.unknown_state_reason = "the response has no value for status.field or status.pattern"
+        elif _SINGLE_VALUE.fullmatch(value):
+            quoted = self.context.quote(value)
+            self.unknown_state_reason = f"the value of status{quoted} is in neither onValues nor offValues"
+        else:  # A whole document may contain the device's own passwords, so it is not quoted.
+            self.unknown_state_reason = "status returned more than one value. Set status.field or status.pattern"
         return DeviceState.UNKNOWN
 
     def power_on(self) -> None:
@@ -144,7 +149,13 @@ class HttpDriver(Driver):
         """Send a request, and return the body of a successful response."""
         method, path, headers, body = self._requests[name]
         response = self._http.exchange(requests.Request(method, path, headers, data=body.encode()), command=command)
-        parse_response(f"{name} at {self._settings.address}", response, self.context, command=command)
+        source = f"{name} at {self._settings.address}"
+        offered = re.findall(r"\b(?:basic|digest|bearer)\b", response.headers.get("WWW-Authenticate", "").lower())
+        is_rejected = response.status_code == HTTPStatus.UNAUTHORIZED
+        if is_rejected and offered and self._settings.auth not in offered and "Authorization" not in headers:
+            raise CredentialsError(f"{source} asks for another type of login (HTTP 401). Set auth: {offered[0]}")
+        url_fields = f"{name}.path, {name}.method and address"
+        parse_response(source, response, self.context, command=command, url_fields=url_fields)
         return response.content
 
     def _build(self, name: str, spec: HttpRequest) -> _Request:

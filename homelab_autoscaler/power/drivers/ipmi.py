@@ -189,7 +189,8 @@ class IpmiDriver(Driver):
         if any(word in detail.lower() for word in _BUSY_TEXTS):
             return BusyError(f"{bmc} is busy ({detail})")
         if any(word in detail.lower() for word in _LOGIN_ERROR_TEXTS):
-            return CredentialsError(f"{bmc} rejected the login ({detail}). Check the Secret and the user's role")
+            fix = self.context.login_fix("the user's role")
+            return CredentialsError(f"{bmc} rejected the login ({detail}). {fix}")
         if detail == "timeout" and self._reply_time:
             return BusyError(f"{bmc} responds, but the login timed out. Check for packet loss, or restart the BMC")
         return ConnectError(

@@ -141,8 +141,8 @@ class SnmpDriver(Driver):
         value = self._get(self._profile.state)
         if value is None:
             raise SettingError(
-                f"the device has no outlet state at {self._oid(self._profile.state)}. Check outlet and profile, and "
-                "that the SNMP user or community may read this OID"
+                f"the device has no outlet state at {self._oid(self._profile.state)}. Check profile, outlet and "
+                "group, and that the SNMP user or community may read this OID"
             )
         state = self._profile.states.get(value, DeviceState.UNKNOWN)
         if state is DeviceState.UNKNOWN:

@@ -89,7 +89,7 @@ class TalosDriver(Driver):
         del state
         if not self._login.roles & _SHUTDOWN_ROLES:
             raise CredentialsError("the client certificate may not shut down. Create one with the role os:operator")
-        return f"the Machine API accepts the certificate, which may shut down until {self._login.expires:%Y-%m-%d}"
+        return f"the Machine API accepts the certificate, which expires on {self._login.expires:%Y-%m-%d}"
 
     def power_off(self) -> None:
         """Shut down the machine. `force` skips Talos's own drain, because the operator has already drained it."""
@@ -114,7 +114,7 @@ class TalosDriver(Driver):
                 self._proxies.append(self._proxies.pop(0))  # Later calls try this endpoint last.
             else:
                 return
-        raise ConnectError(f"no endpoint responds: {'; '.join(problems)}. Check endpoints")
+        raise ConnectError(f"no endpoint responds: {'; '.join(problems)}. Check endpoints, which take no port")
 
     def _timeout(self) -> float:
         """Return the seconds to wait for one endpoint, so that there is time to try the others."""

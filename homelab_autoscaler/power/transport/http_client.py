@@ -353,8 +353,13 @@ def _root_cause(error: Exception) -> BaseException:
     return cause.reason if isinstance(cause, MaxRetryError) and cause.reason else cause
 
 
-def parse_response(address: str, response: requests.Response, context: DriverContext, *, command: bool) -> object:
-    """Return the decoded JSON of a successful response, or raise the error that `DeviceClient.request` describes."""
+def parse_response(
+    address: str, response: requests.Response, context: DriverContext, *, command: bool, url_fields: str = "address"
+) -> object:
+    """Return the decoded JSON of a successful response, or raise the error that `DeviceClient.request` describes.
+
+    `url_fields` names the settings that the user should check if the device does not know the URL.
+    """
     status = response.status_code
     if status < HTTPStatus.MULTIPLE_CHOICES:
         return decode_json(response.content)
@@ -363,13 +368,10 @@ def parse_response(address: str, response: requests.Response, context: DriverCon
         texts.insert(0, response.reason)  # Proxmox explains an error here.
     explanation = context.quote(*texts)
     if status in {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}:
-        raise CredentialsError(
-            f"{address} rejected the credentials (HTTP {status}){explanation}. Check the Secret and the user's "
-            "permissions"
-        )
-    fix = (
-        "Check address" if status < HTTPStatus.BAD_REQUEST or status == HTTPStatus.NOT_FOUND else "See the device's log"
-    )
+        fix = context.login_fix("the user's permissions")
+        raise CredentialsError(f"{address} rejected the credentials (HTTP {status}){explanation}. {fix}")
+    is_misdirected = status < HTTPStatus.BAD_REQUEST or status in {HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED}
+    fix = f"Check {url_fields}" if is_misdirected else "See the device's log"
     error = _error_class(status, command=command)(
         f"{address} returned HTTP {status}{explanation}. {fix}", " ".join(texts)
     )

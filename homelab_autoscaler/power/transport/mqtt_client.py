@@ -122,9 +122,8 @@ class BrokerClient:
                 raise SettingError(f"the broker at {self._host} does not support MQTT 5. Update the broker")
             if result.value in _TEMPORARY_FAILURES:
                 raise BusyError(f"the broker at {self._host} is busy ({result}). Check the broker")
-            raise CredentialsError(
-                f"the broker at {self._host} denied access ({result}). Check the Secret and the broker's ACL"
-            )
+            fix = self._context.login_fix("the broker's ACL")
+            raise CredentialsError(f"the broker at {self._host} denied access ({result}). {fix}")
 
     def publish(self, topic: str, payload: str) -> None:
         """Publish a message that is neither retained nor sent again after a reconnect.

@@ -98,6 +98,37 @@ def test_value_that_is_in_neither_list_does_not_confirm_a_shutdown(runner):
     assert "(standby) is in neither onValues nor offValues" in runner.messages[-1]
 
 
+def test_probe_soon_asks_for_a_field_and_does_not_quote_the_whole_response(runner):
+    with Api({"": {"id": "wifi", "value": "sunshine", "on": True}}, status=STATUS) as api:
+        assert runner.switch(api, Action.QUERY) is ExitCode.REJECTED
+    assert "Set status.field or status.pattern. To see the device's answer" in runner.messages[-1]
+    assert "sunshine" not in runner.messages[-1]
+
+
+@pytest.mark.parametrize(
+    ("mistake", "fix"),
+    [
+        ({"auth": "basic"}, "Set auth: digest"),
+        ({"auth": None}, "Set auth: digest"),
+        ({"status": STATUS}, "Check status.path"),
+        ({}, 'Check Secret "device"'),
+    ],
+)
+def test_probe_names_the_setting_to_correct(runner, tmp_path, mistake, fix):
+    with EspHomeButton(tmp_path) as button:
+        settings = button.settings() | mistake
+        button.settings = lambda: settings
+        button.secrets = button.secrets if mistake else button.wrong_secrets
+        assert runner.switch(button, Action.QUERY) is not ExitCode.DONE
+    assert fix in runner.messages[-1]
+
+
+def test_probe_reports_the_state_of_a_relay_without_a_meter(runner):
+    with Api({"": "on"}, status=STATUS, offEffect="cutPower", cutRunning=True) as api:
+        assert runner.switch(api, Action.QUERY) is ExitCode.DONE
+    assert "the relay is on" in runner.messages[-1]
+
+
 @pytest.mark.parametrize(
     ("content_type", "body", "decode"),
     [
