@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import Group, Node, SlotCondition, SlotPhase
+from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.lifecycle.power_status.probes import (
     MAC_PROBE_PREFIX,
@@ -27,8 +28,8 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime import Client, Clock
 
-PROBE_TIMEOUT: Final = 90.0
-"""The default number of seconds to wait for probes."""
+PROBE_TIMEOUT: Final = PROBE_TIMEOUT_SECONDS + 30.0
+"""The default number of seconds to wait for probes. A Job may explain a failure only when its own time is over."""
 _POLL_INTERVAL: Final = 0.5
 _START_TIMEOUT: Final = 10.0
 """Seconds after which a probe that has not started is given up, if its slot shows a reason."""

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, SlotPower
     from homelab_api.v2alpha1.pod import ContainerSpec
 
-_PROBE_TIMEOUT_SECONDS: Final = 120
+PROBE_TIMEOUT_SECONDS: Final = 120
 _DRIVER_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "128Mi"}, "limits": {"memory": "128Mi"}}
 
 
@@ -184,12 +184,12 @@ def _probe_command(slot: Node, steps: Sequence[DriverStep], action_spec: Placeme
     pod = MinimalPodSpec(
         image=image,
         command=list(PROBE_COMMAND),
-        timeout_seconds=_PROBE_TIMEOUT_SECONDS,
+        timeout_seconds=PROBE_TIMEOUT_SECONDS,
         node_selector=action_spec.node_selector if action_spec else {},
         tolerations=action_spec.tolerations if action_spec else [],
         resources=_DRIVER_RESOURCES,
     )
-    return PowerCommand(pod, _power_request(slot, Action.QUERY, steps, _PROBE_TIMEOUT_SECONDS))
+    return PowerCommand(pod, _power_request(slot, Action.QUERY, steps, PROBE_TIMEOUT_SECONDS))
 
 
 def driver_steps(power: SlotPower, action: Action) -> tuple[DriverStep, ...]:

@@ -59,6 +59,10 @@ MAC_PROBE_PREFIX: Final = "mac-"
 DEBUG_PROBE_PREFIX: Final = "debug-"
 """A value with this prefix, which may follow `MAC_PROBE_PREFIX`, also writes a transcript to the log of the pod."""
 _NO_DEVICE_MESSAGE: Final = "the slot has no power driver to check. Scripts cannot be checked without running them"
+_OFF_BUT_READY_MESSAGE: Final = (
+    "But the node is Ready. Check that spec.power names the device, outlet or sensor of this machine, and that on and "
+    "off are not swapped"
+)
 _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
 _MAX_TRIGGER_LENGTH: Final = 256
@@ -144,8 +148,11 @@ class ProbeRecord:
         label, _, text = self.answer.partition(": ")
         power = Action(label) if label in {Action.ON, Action.OFF} else None
         if self.outcome not in {ProbeOutcome.PASSED, ProbeOutcome.INCOMPLETE}:
-            text = self.answer  # The label names the kind of failure.
-        return ProbeResult(self.outcome, text.replace(INCOMPLETE_MARKER, ""), power)
+            return ProbeResult(self.outcome, self.answer, power)  # The label names the kind of failure.
+        text = text.replace(INCOMPLETE_MARKER, "")
+        if self.contradictions and power is Action.OFF:
+            return ProbeResult(ProbeOutcome.FAILED, f"{text}. {_OFF_BUT_READY_MESSAGE}", power)
+        return ProbeResult(self.outcome, text, power)
 
     def serialize(self) -> str:
         """Return the annotation value. Empty fields are left out."""

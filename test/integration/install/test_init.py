@@ -46,7 +46,9 @@ class Lab:
     def device(self, kind, suffix=""):
         folder = self.folder / f"{kind.driver}{suffix}"
         folder.mkdir()
-        return kind(folder)
+        device = kind(folder)
+        device.machine.on = True
+        return device
 
     def init(self, *arguments, code=0, stdin=""):
         command = [*self._command, *arguments]

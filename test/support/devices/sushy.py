@@ -40,6 +40,7 @@ class SushyBmc(Device):
         certificate.write_bytes(self._key_pair.certificate)
         key.write_bytes(self._key_pair.key)
         users.write_text(f"admin:{bcrypt.hashpw(self.secrets['password'].encode(), bcrypt.gensalt(4)).decode()}\n")
+        state = "On" if self.machine.on else "Off"
         settings = {
             "LISTEN_IP": "127.0.0.1",
             "LISTEN_PORT": self.port,
@@ -48,7 +49,7 @@ class SushyBmc(Device):
             "AUTH_FILE": str(users),
             "STATE_DIR": str(self.folder),
             "FAKE_DRIVER": True,
-            "FAKE_SYSTEMS": [{"uuid": "rack-1", "name": "rack-1", "power_state": "Off", "nics": []}],
+            "FAKE_SYSTEMS": [{"uuid": "rack-1", "name": "rack-1", "power_state": state, "nics": []}],
         }
         conf.write_text("".join(f"SUSHY_EMULATOR_{name} = {value!r}\n" for name, value in settings.items()))
         command = [Path(sys.executable).with_name("sushy-emulator"), "--config", conf, "--fake"]

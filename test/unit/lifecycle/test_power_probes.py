@@ -3,6 +3,7 @@
 import pytest
 
 from homelab_api import names
+from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord, power_mismatch_condition, slot_of_probe
 
 
@@ -12,6 +13,12 @@ def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, contrad
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBE_RESULT: record.serialize()}})
     assert ProbeRecord.read(slot) == record
     assert getattr(power_mismatch_condition(slot), "status", None) == status
+
+
+@pytest.mark.parametrize(("contradictions", "outcome"), [(0, ProbeOutcome.PASSED), (1, ProbeOutcome.FAILED)])
+def test_check_fails_if_the_device_reports_off_for_a_ready_node(contradictions, outcome):
+    result = ProbeRecord(answer="off: snmp: off", outcome=ProbeOutcome.PASSED, contradictions=contradictions).result
+    assert (result.outcome, "the node is Ready" in result.message) == (outcome, bool(contradictions))
 
 
 @pytest.mark.parametrize("text", ["{}", "{", "[]", '{"against": "x"}'])
