@@ -83,7 +83,7 @@ def test_every_example_on_a_driver_page_is_run_by_a_test(examples_in_tests, page
     programs = {command.split()[0] for command in shell_commands(page) if command not in commands}
     assert programs == NOT_RUN.get(page, set()), "run each command with PageCommand"
     for program in programs:
-        assert f"`{program}` is not run by our tests" in (DOCS / "guides" / "power" / page).read_text("utf-8")
+        assert f"`{program}` commands have not been tested" in (DOCS / "guides" / "power" / page).read_text("utf-8")
     not_run = [body for body in yaml_documents(page) if body not in documents and body.get("kind") != "Secret"]
     assert [body.get("metadata", body) for body in not_run] == [], "run each document with PageSlot or PageYaml"
 
