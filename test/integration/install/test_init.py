@@ -1,6 +1,5 @@
 """The `init` command with a running operator and real SSH, IPMI and Redfish servers."""
 
-import getpass
 import hashlib
 import json
 import re
@@ -92,7 +91,7 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     mini, server = lab.machine("mini"), lab.machine("server")
     with lab.device(OpenSshMachine) as sshd, lab.device(IpmiBmc) as bmc:
         settings = ["wakeOnLan.mac=52:54:00:12:34:56", "ssh.host=127.0.0.1", f"ssh.port={sshd.port}"]
-        settings += [f"ssh.user={getpass.getuser()}"]
+        settings += ["ssh.user=root"]
         flags = [server, *ipmi_flags(bmc), f"--power={mini}:wol+ssh", *(f"--set={text}" for text in settings)]
         flags += ["--secret-file=ipmi.password=-", "--apply"]
 
@@ -323,7 +322,7 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
         ("--power=ipmi --set=ipmi.address=a --set=ipmi.password=s3cret", "Use --secret-file ipmi.password=FILE"),
         ("--power=ipmi --secret-file=ipmi.password=s3cret", "cannot read the file"),
         ("--power=plug --set=plug.kind=shelly --set=plug.address=a", "--set plug.cutRunning=true"),
-        ("--power=plug --set=plug.kind=other --set=plug.address=a --set=plug.cutRunning=1", "startup.plug.kind"),
+        ("--power=plug --set=plug.kind=other --set=plug.address=a --set=plug.cutRunning=1", "plug.kind must"),
         ("--power=plug --set=plug.kind=shelly --set=plug.address=a --set=plug.cutRunning=1 --set=plug.a=1", "plug.a "),
         ("--power=wakeOnLan+ssh", "wakeOnLan.mac=VALUE"),
     ],
