@@ -391,7 +391,10 @@ def _log_failure(method: str, error: Exception) -> tuple[str, str]:
 
 def _to_node_ref(node: pb.ExternalGrpcNode) -> NodeRef:
     key = names.ANNOTATION_FAKE_NODE_REASON  # No other annotation is needed, and there can be very many.
-    return NodeRef(node.name, node.providerID, {key: node.annotations[key]} if key in node.annotations else {})
+    annotations = {key: node.annotations[key]} if key in node.annotations else {}
+    # Every Node has some labels, so an empty map means that the client omitted them.
+    lacks_slot_label = bool(node.labels) and names.LABEL_NODE not in node.labels
+    return NodeRef(node.name, node.providerID, annotations, lacks_slot_label)
 
 
 def _to_instance_message(instance: Instance) -> pb.Instance:

@@ -32,6 +32,7 @@ from homelab_autoscaler.slot.node_protection import NodeProtection
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.provider.state.index import PoolIndex
     from homelab_autoscaler.runtime.clock import Clock
@@ -45,11 +46,16 @@ CREATE_ERROR: Final = "create-error"
 
 @dataclass(frozen=True, slots=True)
 class NodeRef:
-    """A node in a request. For an instance without a Node object, the name equals the provider ID."""
+    """A node in a request. For an instance without a Node object, the name equals the provider ID.
+
+    Attributes:
+        lacks_slot_label: The autoscaler's copy of the Node lacks the slot's label, which is set with the pool's.
+    """
 
     name: str
     provider_id: str = ""
     annotations: Mapping[str, str] = field(default_factory=dict)
+    lacks_slot_label: bool = False
 
     @property
     def is_fake(self) -> bool:
@@ -168,9 +174,9 @@ class PoolState:
     def group_of(self, ref: NodeRef) -> GroupView | None:
         """Return the group of a node or instance, or None if the autoscaler should not manage it.
 
-        Reclaimed machines, machines without an active claim and kept nodes that are still booting have no group.
-        However, a node that the autoscaler is deleting keeps its group until it is gone or its machine is off, because
-        older autoscaler releases crash otherwise.
+        Reclaimed machines, machines without an active claim, kept nodes that are still booting and nodes that wait for
+        the pool's labels have no group. However, a node that the autoscaler is deleting keeps its group until it is
+        gone or its machine is off, because older autoscaler releases crash otherwise.
         """
         with self.index.lock:
             self.index.prune_overlay()
@@ -178,7 +184,7 @@ class PoolState:
             slot = self._slot_of_instance(ref) if is_instance else self._slot_of_node(ref.name)
             if slot is None:
                 return None
-            if not is_instance and not self._is_managed_by_autoscaler(slot):
+            if not is_instance and not self._is_managed_by_autoscaler(slot, ref):
                 return None
             group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
             return self._view_or_none(group) if group is not None else None
@@ -260,14 +266,14 @@ class PoolState:
     def _owning_claim(self, slot: Node) -> NodeClaim | None:
         return find_owning_claim(self.index.claims_of(key_of(slot)))
 
-    def _is_managed_by_autoscaler(self, slot: Node) -> bool:
+    def _is_managed_by_autoscaler(self, slot: Node, ref: NodeRef) -> bool:
         """Return whether the autoscaler should manage the slot's node."""
         node = self.index.node(slot.spec.kubernetes_node_name)
         if self.protection.reason(slot.spec.kubernetes_node_name, node, slot):
             return False  # The autoscaler would taint and drain it with its own permissions.
         claim = self._owning_claim(slot)
         if claim is not None and claim.active and not self.index.is_reclaimed(key_of(slot)):
-            return not is_reused_node_starting(claim, node)
+            return not (is_reused_node_starting(claim, node) or _waits_for_pool_labels(ref, claim, node))
         if node is None or not is_being_scaled_down(node):
             return False
         group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
@@ -356,3 +362,16 @@ class PoolState:
             raise CallError(
                 ErrorCode.INVALID_ARGUMENT, f'group "{view.id}": {ref} is slot "{slot.name}", which belongs to {where}'
             )
+
+
+def _waits_for_pool_labels(ref: NodeRef, claim: NodeClaim, node: CoreNode | None) -> bool:
+    """Return whether the autoscaler's copy of the Node lacks labels that the operator has added or is about to add.
+
+    The autoscaler would count such a node as started. Pods that select the labels do not fit on it, so the autoscaler
+    would request a second machine for them. A pending claim is excluded, because it can wait without a timeout, and a
+    node that stays hidden blocks scaling.
+    """
+    if not ref.lacks_slot_label or node is None or is_being_scaled_down(node):
+        return False
+    is_copy_stale = names.LABEL_NODE in node.metadata.labels
+    return claim.phase is ClaimPhase.BOOTING or is_copy_stale

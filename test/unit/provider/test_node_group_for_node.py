@@ -5,8 +5,8 @@ from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.provider.state.pool import NodeRef
 
 
-def group_of(env, name, provider_id=""):
-    view = env.pool.group_of(NodeRef(name, provider_id))
+def group_of(env, name, provider_id="", **fields):
+    view = env.pool.group_of(NodeRef(name, provider_id, **fields))
     return view.id if view else ""
 
 
@@ -26,6 +26,24 @@ def test_node_with_an_active_claim_belongs_to_its_group(env, slot, phase):
     env.claim(slot, phase=phase)
     env.node("lab-0")
     assert group_of(env, "lab-0") == "lab"
+
+
+@pytest.mark.parametrize(
+    ("phase", "is_labelled_in_cache", "taints", "expected"),
+    [
+        pytest.param("booting", False, [], "", id="before the readiness gate"),
+        pytest.param("ready", True, [], "", id="stale copy"),
+        pytest.param("pending", False, [], "lab", id="wait without a timeout"),
+        pytest.param("ready", False, [], "lab", id="labels removed later"),
+        pytest.param("ready", True, [names.TAINT_TO_BE_DELETED], "lab", id="being scaled down"),
+    ],
+)
+def test_node_without_pool_labels_has_no_group_while_it_waits_for_them(
+    env, slot, phase, is_labelled_in_cache, taints, expected
+):
+    env.claim(slot, phase=phase)
+    env.node("lab-0", labels={names.LABEL_NODE: slot.name} if is_labelled_in_cache else {}, taints=taints)
+    assert group_of(env, "lab-0", lacks_slot_label=True) == expected
 
 
 def test_node_without_a_slot_has_no_group(env, slot):

@@ -315,7 +315,6 @@ def is_scaled_to_zero(snapshot: PoolSnapshot, min_completed_claims: int) -> bool
     if snapshot.claims:
         return False
     last_claims = [slot.status.last_claim for slot in snapshot.slots if slot.status.last_claim]
-    # There may be more, because on a busy computer the autoscaler may request an extra machine.
     enough_claims = len(last_claims) >= min_completed_claims
     all_completed = all(last_claim.phase is ClaimPhase.COMPLETED for last_claim in last_claims)
     all_off = all(
