@@ -104,7 +104,7 @@ webhooks:
     matchConditions:
       - name: not-the-manager
         expression: request.userInfo.username != "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"
-  - name: scheduledmachine-v1alpha1.kb.io
+  - name: scheduledmachine-v1beta1.kb.io
     admissionReviewVersions: [v1]
     clientConfig:
       service:
@@ -114,7 +114,7 @@ webhooks:
         port: 443
     rules:
       - apiGroups: [5spot.finos.org]
-        apiVersions: [v1alpha1]
+        apiVersions: [v1beta1]
         resources: [scheduledmachines]
         operations: [CREATE, UPDATE]
         scope: Namespaced

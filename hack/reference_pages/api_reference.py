@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.crd import DEFINITIONS, model_description, nested_models, object_schema
-from homelab_api.fivespot.v1alpha1 import MachinePhase, Mode, scheduled_machine
+from homelab_api.fivespot.v1beta1 import MachinePhase, Mode, scheduled_machine
 from homelab_api.v2alpha1 import (
     Call,
     ClaimPhase,

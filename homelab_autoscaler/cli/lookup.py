@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine

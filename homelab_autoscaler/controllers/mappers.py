@@ -21,7 +21,7 @@ from homelab_autoscaler.slot.job_identity import job_slot_name
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
     from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
     from homelab_autoscaler.runtime import Lister

@@ -16,7 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.fivespot.v1alpha1 import (
+from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_ABANDON,
     FINALIZER,
     MachinePhase,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers import group, job_monitor, node_memory, observation, power_cycle, schedule
 from homelab_autoscaler.controllers.claim import controller as claim_controller

@@ -11,7 +11,7 @@ from enum import StrEnum
 from typing import Final
 
 from homelab_api import names
-from homelab_api.fivespot import v1alpha1 as fivespot
+from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
 
 _INFRA_GROUP: Final = names.GROUP

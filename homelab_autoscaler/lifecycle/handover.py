@@ -13,7 +13,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
 from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted

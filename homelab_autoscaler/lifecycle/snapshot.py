@@ -51,7 +51,7 @@ from homelab_autoscaler.slot.reclaim_request import (
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job, NodeCondition
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
 

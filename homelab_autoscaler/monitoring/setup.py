@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.monitoring.activity import ActivityMetrics, ActivityRecorder
 from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, PoolLabel

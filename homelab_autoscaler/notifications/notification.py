@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import orjson
 
-from homelab_api.fivespot.v1alpha1 import MachineReason
+from homelab_api.fivespot.v1beta1 import MachineReason
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.lookup import related_slot_name

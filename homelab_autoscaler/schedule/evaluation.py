@@ -19,7 +19,7 @@ from homelab_autoscaler.schedule.parser import (
 from homelab_autoscaler.schedule.window import active_exception, is_window_open, next_change
 
 if TYPE_CHECKING:
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine, ScheduleException
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine, ScheduleException
     from homelab_autoscaler.schedule.parser import Calendar, ScheduleOverride
     from homelab_autoscaler.schedule.window import WindowChange
 

@@ -18,7 +18,7 @@ from homelab_autoscaler.schedule.parser import duration_or_default
 from homelab_autoscaler.schedule.window import is_window_open, next_change
 
 if TYPE_CHECKING:
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.schedule.evaluation import ScheduleState
 
 DEFAULT_TIMEOUT: Final = timedelta(minutes=5)

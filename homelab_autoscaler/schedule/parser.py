@@ -16,7 +16,7 @@ from difflib import get_close_matches
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE
 from homelab_api.meta import format_time
 from homelab_autoscaler import zones
 from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_machine_fields
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from zoneinfo import ZoneInfo
 
-    from homelab_api.fivespot.v1alpha1 import Schedule, ScheduledMachineSpec, ScheduleException, TimeWindow
+    from homelab_api.fivespot.v1beta1 import Schedule, ScheduledMachineSpec, ScheduleException, TimeWindow
 
 __all__ = [
     "DAYS",

@@ -6,14 +6,14 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api.fivespot.v1alpha1 import Mode
+from homelab_api.fivespot.v1beta1 import Mode
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest
 from homelab_autoscaler.schedule.grace import drain_timeout, grace_period, skip_until
 from homelab_autoscaler.schedule.table import ScheduleAction, ScheduleInput, ScheduleRule, match_schedule_rule
 
 if TYPE_CHECKING:
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.schedule.backend.base import ObservedMachine
     from homelab_autoscaler.schedule.evaluation import ScheduleState
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import merge_conditions, new_condition, sanitize_message
-from homelab_api.fivespot.v1alpha1 import (
+from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_RECLAIM_DISABLED,
     MachineCondition,
     MachinePhase,

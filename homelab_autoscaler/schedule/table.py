@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
-from homelab_api.fivespot.v1alpha1 import MachinePhase
+from homelab_api.fivespot.v1beta1 import MachinePhase
 
 
 class ScheduleAction(StrEnum):

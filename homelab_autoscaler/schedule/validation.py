@@ -18,7 +18,7 @@ from homelab_api.meta import abbreviate
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from homelab_api.fivespot.v1alpha1 import EmbeddedObject, NodeTaint, ScheduledMachineSpec
+    from homelab_api.fivespot.v1beta1 import EmbeddedObject, NodeTaint, ScheduledMachineSpec
 
 _MAX_QUOTED_LENGTH: Final = 80
 """Maximum number of characters of a value to quote in a message."""

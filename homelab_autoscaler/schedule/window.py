@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from zoneinfo import ZoneInfo
 
-    from homelab_api.fivespot.v1alpha1 import ScheduleException
+    from homelab_api.fivespot.v1beta1 import ScheduleException
 
 MINUTES_PER_DAY: Final = 1440
 """Minutes in a wall-clock day."""

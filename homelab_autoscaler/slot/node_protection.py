@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.control_plane import control_plane_marker, has_control_plane_role
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_autoscaler.slot.remembered_node import is_remembered
 
 if TYPE_CHECKING:

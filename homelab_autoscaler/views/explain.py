@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import Severity, sanitize_message
-from homelab_api.fivespot.v1alpha1 import MachineCondition
+from homelab_api.fivespot.v1beta1 import MachineCondition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import (
     Call,
@@ -53,7 +53,7 @@ from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import Condition, KubeObject
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule

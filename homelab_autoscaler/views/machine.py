@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Sequence
     from datetime import datetime
 
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import KubeObject
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
     from homelab_autoscaler.views.snapshot import PoolSnapshot

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import MachineCondition, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import MachineCondition, ScheduledMachine
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, ReclaimPhase, ReclaimSource, SlotPhase
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.runtime.isolation import SkipOnError

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity
 from homelab_api.core import CoreNode, Job
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, SlotCondition, SlotPhase
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles

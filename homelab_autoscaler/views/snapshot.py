@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError

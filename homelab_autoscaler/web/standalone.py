@@ -9,7 +9,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.transforms import trim_job, trim_node
 from homelab_autoscaler.runtime import Cache, Client, Clock, ForbiddenError, KindNotServedError

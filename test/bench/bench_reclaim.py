@@ -18,7 +18,7 @@ from observed.table import percentile, report
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, Namespace, Pod, Secret
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
 from homelab_autoscaler.cli.commands.reclaim import return_machine
 from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents

@@ -21,7 +21,7 @@ ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
 
 
 def manifest(kind, name, spec, **metadata):
-    api_version = "5spot.finos.org/v1alpha1" if kind == "ScheduledMachine" else f"{names.GROUP}/v2alpha1"
+    api_version = "5spot.finos.org/v1beta1" if kind == "ScheduledMachine" else f"{names.GROUP}/v2alpha1"
     return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}
 
 

@@ -8,7 +8,7 @@ import yaml
 from doc_snippets import code_blocks, documented_commands
 from installed.cluster import ROOT, InstalledCluster
 
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1.enums import Call
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 

@@ -17,7 +17,7 @@ def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandb
     opens = datetime.now(UTC) + timedelta(days=3)
     hours = {"windows": [{"days": [f"{opens:%a}".lower()], "from": "09:00", "to": "10:00"}]}
     office = {
-        "apiVersion": "5spot.finos.org/v1alpha1",
+        "apiVersion": "5spot.finos.org/v1beta1",
         "kind": "ScheduledMachine",
         "metadata": {"name": "office", "namespace": "default"},
         "spec": {"slotRef": {"name": "rack-1"}, "schedule": hours},

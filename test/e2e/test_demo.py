@@ -14,7 +14,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents

@@ -13,7 +13,7 @@ RECLAIM_DISABLED = "5spot.finos.org/reclaim-disabled"
 
 def schedule(name, **spec):
     return {
-        "apiVersion": "5spot.finos.org/v1alpha1",
+        "apiVersion": "5spot.finos.org/v1beta1",
         "kind": "ScheduledMachine",
         "metadata": {"name": name, "namespace": "default"},
         "spec": {"schedule": {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}, **spec},

@@ -16,7 +16,7 @@ OVERRIDE = "5spot.finos.org/override"
 
 def scheduled_machine(name, slot, **schedule):
     return {
-        "apiVersion": "5spot.finos.org/v1alpha1",
+        "apiVersion": "5spot.finos.org/v1beta1",
         "kind": "ScheduledMachine",
         "metadata": {"name": name, "namespace": "default"},
         "spec": {"slotRef": {"name": slot}, "schedule": schedule},

@@ -18,7 +18,7 @@ from virtual.cluster import VirtualClock
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Lease, Pod, Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import ObjectMeta, format_duration, format_time, parse_duration
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import parse_claim_provider_id

@@ -4,7 +4,7 @@ import pytest
 from installed.claims import claim_body, create_claim
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch

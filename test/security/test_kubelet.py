@@ -5,7 +5,7 @@ from installed.cluster import OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, r
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.runtime import DeniedError, ForbiddenError, MergePatch
 

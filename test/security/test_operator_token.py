@@ -10,7 +10,7 @@ from harness.builders import Builders
 from installed.cluster import MANAGER_POD, MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT
 
 from homelab_api import names
-from homelab_api.fivespot import v1alpha1 as fivespot
+from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_autoscaler.install.policies.operator import (
     CLUSTER_API_POLICY,
     DRY_RUN_POLICY,

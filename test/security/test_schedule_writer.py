@@ -5,7 +5,7 @@ from capi.backend_harness import scheduled_machine_body
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, GROUP, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, GROUP, ScheduledMachine
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 

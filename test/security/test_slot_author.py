@@ -5,7 +5,7 @@ from capi.backend_harness import scheduled_machine_body
 
 from homelab_api import names, reserved_keys
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.runtime import DeniedError, MergePatch
 

@@ -11,7 +11,7 @@ from importlib import resources
 
 import tzdata
 
-from homelab_api.fivespot.v1alpha1 import Schedule
+from homelab_api.fivespot.v1beta1 import Schedule
 from homelab_autoscaler import zones
 
 MINUTES_PER_DAY = 24 * 60

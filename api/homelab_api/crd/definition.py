@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.crd.openapi import model_description, object_schema
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 
@@ -50,6 +50,8 @@ class Definition:
     columns: tuple[PrinterColumn, ...]
     selectable: tuple[str, ...] = ()
     """JSON paths allowed in field selectors. API servers older than Kubernetes 1.31 ignore them."""
+    older_versions: tuple[str, ...] = ()
+    """Versions that are served beside the storage version. They have the same schema, so they need no conversion."""
 
     def to_json(self) -> JsonObject:
         """Return the CustomResourceDefinition manifest."""
@@ -74,24 +76,25 @@ class Definition:
                 "scope": "Namespaced" if info.namespaced else "Cluster",
                 "versions": [
                     {
-                        "name": info.version,
+                        "name": version,
                         "served": True,
-                        "storage": True,
-                        "schema": {"openAPIV3Schema": self._schema()},
+                        "storage": version == info.version,
+                        "schema": {"openAPIV3Schema": self._schema(version)},
                         "subresources": {"status": {}},
                         "additionalPrinterColumns": [column.to_json() for column in self.columns],
                         **selectable_fields,
                     }
+                    for version in (info.version, *self.older_versions)
                 ],
             },
         }
 
-    def _schema(self) -> JsonObject:
+    def _schema(self, version: str) -> JsonObject:
         """Return the kind's OpenAPI schema. The status is converted separately, so that its fields get no defaults."""
         root = object_schema(self.model, skip=frozenset({"metadata", "status"}))
         status = object_schema(self.model.model_fields["status"].annotation, defaults=False)  # type: ignore[arg-type] # each kind has a status model
         properties = {
-            "apiVersion": {"type": "string", "description": f"`{self.model.resource.api_version}`."},
+            "apiVersion": {"type": "string", "description": f"`{self.model.resource.group}/{version}`."},
             "kind": {"type": "string", "description": f"`{self.model.resource.kind}`."},
             "metadata": {"type": "object"},
             **root.pop("properties"),
@@ -193,6 +196,7 @@ DEFINITIONS: Final = (
             PrinterColumn("Next", '.status.conditions[?(@.type=="Scheduled")].message', "The next scheduled change."),
             _AGE,
         ),
+        older_versions=("v1alpha1",),
     ),
 )
 

@@ -1,6 +1,6 @@
 {{- range $name, $spec := .Values.schedules }}
 ---
-apiVersion: 5spot.finos.org/v1alpha1
+apiVersion: 5spot.finos.org/v1beta1
 kind: ScheduledMachine
 metadata:
   name: {{ $name | quote }}

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '5'
+    homelab-autoscaler.dev/schema: '6'
 spec:
   group: 5spot.finos.org
   names:
@@ -19,9 +19,611 @@ spec:
     - homelab
   scope: Namespaced
   versions:
-  - name: v1alpha1
+  - name: v1beta1
     served: true
     storage: true
+    schema:
+      openAPIV3Schema:
+        type: object
+        description: A machine that joins and leaves the cluster on a schedule.
+        properties:
+          apiVersion:
+            type: string
+            description: '`5spot.finos.org/v1beta1`.'
+          kind:
+            type: string
+            description: '`ScheduledMachine`.'
+          metadata:
+            type: object
+          spec:
+            description: The machine, its schedule and how it is removed.
+            type: object
+            properties:
+              schedule:
+                description: When the machine is in the cluster.
+                type: object
+                properties:
+                  daysOfWeek:
+                    description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
+                      by commas.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 1024
+                    x-kubernetes-list-type: atomic
+                    maxItems: 256
+                  hoursOfDay:
+                    description: Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list
+                      several, separated by commas.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 1024
+                    x-kubernetes-list-type: atomic
+                    maxItems: 256
+                  windows:
+                    description: Time ranges with minute precision, in addition to `hoursOfDay`.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        days:
+                          description: Days on which the window starts, for example `mon-fri`. Empty means every
+                            day.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 316
+                          x-kubernetes-list-type: atomic
+                          maxItems: 7
+                        from:
+                          description: Start time (inclusive), for example `"22:30"`.
+                          type: string
+                          maxLength: 16
+                        to:
+                          description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is
+                            on the next day.
+                          type: string
+                          maxLength: 16
+                      required:
+                      - from
+                      - to
+                    x-kubernetes-list-type: atomic
+                    maxItems: 64
+                  exceptions:
+                    description: Days on which no window is open.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        from:
+                          description: First day, for example `"2026-12-24"`.
+                          type: string
+                          maxLength: 16
+                        to:
+                          description: Last day (inclusive). Defaults to `from`.
+                          type: string
+                          maxLength: 16
+                        reason:
+                          description: Human-readable reason.
+                          type: string
+                          maxLength: 256
+                      required:
+                      - from
+                    x-kubernetes-list-type: atomic
+                    maxItems: 512
+                  timezone:
+                    description: Time zone of the schedule, for example `Europe/Berlin`.
+                    type: string
+                    maxLength: 64
+                    default: UTC
+                  enabled:
+                    description: Whether the schedule is enabled. Do not set this field in Git, because a reclaim
+                      sets it to false.
+                    type: boolean
+                    default: true
+              slotRef:
+                description: The slot that follows this schedule. Immutable. Omit it to create the machine with
+                  Cluster API instead.
+                type: object
+                properties:
+                  name:
+                    description: Name of a slot in the same namespace.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.size() <= 40 && self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
+                      messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case
+                        letters, digits, dashes and dots'''
+                required:
+                - name
+              mode:
+                description: Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
+                  others to claim it.
+                type: string
+                enum:
+                - Always
+                - OnDemand
+                default: Always
+              clusterName:
+                description: The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.
+                type: string
+                maxLength: 63
+                minLength: 1
+              bootstrapSpec:
+                description: The Cluster API bootstrap config to create for the machine.
+                type: object
+                properties:
+                  apiVersion:
+                    description: API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.
+                    type: string
+                    maxLength: 1024
+                  kind:
+                    description: Kind of the object.
+                    type: string
+                    maxLength: 1024
+                  spec:
+                    description: Spec of the object, passed on unchanged.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                required:
+                - apiVersion
+                - kind
+                - spec
+              infrastructureSpec:
+                description: The Cluster API infrastructure object to create for the machine.
+                type: object
+                properties:
+                  apiVersion:
+                    description: API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.
+                    type: string
+                    maxLength: 1024
+                  kind:
+                    description: Kind of the object.
+                    type: string
+                    maxLength: 1024
+                  spec:
+                    description: Spec of the object, passed on unchanged.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                required:
+                - apiVersion
+                - kind
+                - spec
+              machineTemplate:
+                description: Labels and annotations for the Cluster API Machine.
+                type: object
+                properties:
+                  labels:
+                    description: Labels to add to the Machine.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 1024
+                    maxProperties: 256
+                  annotations:
+                    description: Annotations to add to the Machine.
+                    type: object
+                    additionalProperties:
+                      type: string
+                      maxLength: 262144
+                    maxProperties: 256
+                nullable: true
+              priority:
+                description: Has no effect. Accepted for compatibility with 5-Spot manifests.
+                type: integer
+                format: int64
+                minimum: 0
+                maximum: 255
+                default: 50
+              gracefulShutdownTimeout:
+                description: Grace period after the window closes. The node is cordoned, and its pods can finish
+                  before the drain starts.
+                type: string
+                maxLength: 1024
+                default: 5m
+              nodeDrainTimeout:
+                description: Timeout of the drain that follows the grace period. A pod that cannot be evicted can
+                  keep the machine longer.
+                type: string
+                maxLength: 1024
+                default: 5m
+              killSwitch:
+                description: Remove the machine immediately, without grace period or drain, and keep it out while
+                  this is true.
+                type: boolean
+                default: false
+              killIfCommands:
+                description: Programs that trigger a reclaim when they start on the machine. Requires the reclaim
+                  agent.
+                type: array
+                items:
+                  type: string
+                  maxLength: 256
+                  minLength: 1
+                x-kubernetes-list-type: atomic
+                maxItems: 100
+              nodeTaints:
+                description: Cluster API only. Taints to apply to the machine's node.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    key:
+                      description: Taint key.
+                      type: string
+                      maxLength: 1024
+                    value:
+                      description: Taint value. An empty value is the same as none.
+                      type: string
+                      maxLength: 1024
+                      nullable: true
+                    effect:
+                      description: Effect on pods that do not tolerate the taint.
+                      type: string
+                      enum:
+                      - NoSchedule
+                      - PreferNoSchedule
+                      - NoExecute
+                  required:
+                  - key
+                  - effect
+                x-kubernetes-list-type: atomic
+                maxItems: 256
+            required:
+            - schedule
+            x-kubernetes-validations:
+            - rule: has(self.slotRef) || (has(self.clusterName) && has(self.bootstrapSpec) && has(self.infrastructureSpec))
+              message: set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec
+              reason: FieldValueRequired
+            - rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec)
+                || has(self.machineTemplate) || has(self.nodeTaints))'
+              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are only
+                for Cluster API: remove them, or remove slotRef'
+              reason: FieldValueForbidden
+            - rule: has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)
+              message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
+              reason: FieldValueForbidden
+          status:
+            type: object
+            description: Observed state of the schedule and its machine.
+            properties:
+              phase:
+                description: Current phase.
+                type: string
+                enum:
+                - Pending
+                - Active
+                - ShuttingDown
+                - Inactive
+                - Disabled
+                - Terminated
+                - EmergencyRemove
+                - Error
+              message:
+                description: Human-readable explanation of the phase.
+                type: string
+                maxLength: 32768
+              inSchedule:
+                description: Whether a window is open.
+                type: boolean
+              nextActivation:
+                description: When the next window opens.
+                type: string
+                format: date-time
+                maxLength: 64
+              nextCleanup:
+                description: When the current window closes. During a grace period, when the grace period ends.
+                type: string
+                format: date-time
+                maxLength: 64
+              lastScheduledTime:
+                description: When the schedule last requested the machine.
+                type: string
+                format: date-time
+                maxLength: 64
+              shutdownStartedAt:
+                description: When the current grace period started.
+                type: string
+                format: date-time
+                maxLength: 64
+              skipUntil:
+                description: The machine is not claimed again before this time, because its claim was deleted manually.
+                type: string
+                format: date-time
+                maxLength: 64
+              nodeRef:
+                description: The machine's node.
+                type: object
+                properties:
+                  apiVersion:
+                    description: API group and version of the object.
+                    type: string
+                    maxLength: 316
+                  kind:
+                    description: Kind of the object.
+                    type: string
+                    maxLength: 316
+                  name:
+                    description: Name of the object.
+                    type: string
+                    maxLength: 316
+                  namespace:
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 316
+                  uid:
+                    description: UID of the object.
+                    type: string
+                    maxLength: 316
+                required:
+                - name
+              providerID:
+                description: Provider ID of the machine.
+                type: string
+                maxLength: 1024
+              machineRef:
+                description: The Cluster API Machine.
+                type: object
+                properties:
+                  apiVersion:
+                    description: API group and version of the object.
+                    type: string
+                    maxLength: 316
+                  kind:
+                    description: Kind of the object.
+                    type: string
+                    maxLength: 316
+                  name:
+                    description: Name of the object.
+                    type: string
+                    maxLength: 316
+                  namespace:
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 316
+                  uid:
+                    description: UID of the object.
+                    type: string
+                    maxLength: 316
+                required:
+                - name
+              bootstrapRef:
+                description: The Cluster API bootstrap config.
+                type: object
+                properties:
+                  apiVersion:
+                    description: API group and version of the object.
+                    type: string
+                    maxLength: 316
+                  kind:
+                    description: Kind of the object.
+                    type: string
+                    maxLength: 316
+                  name:
+                    description: Name of the object.
+                    type: string
+                    maxLength: 316
+                  namespace:
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 316
+                  uid:
+                    description: UID of the object.
+                    type: string
+                    maxLength: 316
+                required:
+                - name
+              infrastructureRef:
+                description: The Cluster API infrastructure object.
+                type: object
+                properties:
+                  apiVersion:
+                    description: API group and version of the object.
+                    type: string
+                    maxLength: 316
+                  kind:
+                    description: Kind of the object.
+                    type: string
+                    maxLength: 316
+                  name:
+                    description: Name of the object.
+                    type: string
+                    maxLength: 316
+                  namespace:
+                    description: Namespace of the object. Empty means the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 316
+                  uid:
+                    description: UID of the object.
+                    type: string
+                    maxLength: 316
+                required:
+                - name
+              claimRef:
+                description: The active claim of the slot.
+                type: object
+                properties:
+                  name:
+                    description: Name of the claim.
+                    type: string
+                    maxLength: 316
+                  uid:
+                    description: UID of the claim.
+                    type: string
+                    maxLength: 316
+                  call:
+                    description: Source of the claim.
+                    type: string
+                    enum:
+                    - IncreaseSize
+                    - Manual
+                    - Schedule
+                    - Adopt
+                    - ManualPowerOn
+                required:
+                - name
+                - uid
+              appliedNodeTaints:
+                description: Taints that the operator added to the node.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    key:
+                      description: Taint key.
+                      type: string
+                      maxLength: 1024
+                    value:
+                      description: Taint value. An empty value is the same as none.
+                      type: string
+                      maxLength: 1024
+                      nullable: true
+                    effect:
+                      description: Effect on pods that do not tolerate the taint.
+                      type: string
+                      enum:
+                      - NoSchedule
+                      - PreferNoSchedule
+                      - NoExecute
+                  required:
+                  - key
+                  - effect
+                x-kubernetes-list-type: atomic
+                maxItems: 256
+              reclaim:
+                description: The most recent emergency reclaim.
+                type: object
+                properties:
+                  nodeName:
+                    description: Name of the reclaimed node.
+                    type: string
+                    maxLength: 316
+                  nodeUid:
+                    description: UID of the node.
+                    type: string
+                    maxLength: 316
+                  reason:
+                    description: Reason given in the request.
+                    type: string
+                    maxLength: 1024
+                  requestedAt:
+                    description: Time given in the request.
+                    type: string
+                    maxLength: 316
+                  byHand:
+                    description: A user reclaimed this Cluster API machine manually, so enabling the schedule does
+                      not return it.
+                    type: boolean
+                  handledAt:
+                    description: When the reclaim was completed.
+                    type: string
+                    format: date-time
+                    maxLength: 64
+                  disabledGeneration:
+                    description: First generation observed after the reclaim disabled the schedule.
+                    type: integer
+                    format: int64
+                  returnedAt:
+                    description: When the schedule returned the machine to the cluster.
+                    type: string
+                    format: date-time
+                    maxLength: 64
+                  returns:
+                    description: Number of automatic returns in short succession. Each one increases the delay before
+                      the next.
+                    type: integer
+                    format: int64
+              conditions:
+                description: Conditions of the ScheduledMachine.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    type:
+                      description: Type of the condition.
+                      type: string
+                      maxLength: 316
+                      minLength: 1
+                    status:
+                      description: True, False or Unknown.
+                      type: string
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                    reason:
+                      description: Machine-readable reason in CamelCase.
+                      type: string
+                      maxLength: 1024
+                    message:
+                      description: Human-readable details.
+                      type: string
+                      maxLength: 32768
+                    lastTransitionTime:
+                      description: When `status` last changed.
+                      type: string
+                      format: date-time
+                      maxLength: 64
+                    observedGeneration:
+                      description: Generation of the spec that the condition describes.
+                      type: integer
+                      format: int64
+                  required:
+                  - type
+                  - status
+                x-kubernetes-list-type: map
+                x-kubernetes-list-map-keys:
+                - type
+                maxItems: 32
+              observedGeneration:
+                description: Generation of the spec that this status describes.
+                type: integer
+                format: int64
+            default:
+              observedGeneration: -1
+        required:
+        - spec
+    subresources:
+      status: {}
+    additionalPrinterColumns:
+    - name: Phase
+      type: string
+      jsonPath: .status.phase
+      description: Phase of the ScheduledMachine.
+    - name: InSchedule
+      type: boolean
+      jsonPath: .status.inSchedule
+      description: Whether a window is open.
+    - name: Enabled
+      type: boolean
+      jsonPath: .spec.schedule.enabled
+      description: Whether the schedule is enabled.
+    - name: Schedule Days
+      type: string
+      jsonPath: .spec.schedule.daysOfWeek
+      description: Days of the schedule.
+    - name: Schedule Hours
+      type: string
+      jsonPath: .spec.schedule.hoursOfDay
+      description: Hours of the schedule.
+    - name: KillSwitch
+      type: boolean
+      jsonPath: .spec.killSwitch
+      description: Whether the kill switch is on.
+    - name: Next
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Scheduled")].message
+      description: The next scheduled change.
+    - name: Age
+      type: date
+      jsonPath: .metadata.creationTimestamp
+      description: Time since the object was created.
+  - name: v1alpha1
+    served: true
+    storage: false
     schema:
       openAPIV3Schema:
         type: object

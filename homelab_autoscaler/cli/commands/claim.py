@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time, parse_duration
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError

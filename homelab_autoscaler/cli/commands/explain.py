@@ -9,7 +9,7 @@ import typer
 from pydantic import TypeAdapter
 
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (

@@ -10,7 +10,7 @@ import typer
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import (
     DisplayStatus,

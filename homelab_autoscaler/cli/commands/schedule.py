@@ -9,7 +9,7 @@ import typer
 from rich.console import Console
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import format_time, parse_duration
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (

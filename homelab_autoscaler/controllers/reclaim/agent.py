@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle import events

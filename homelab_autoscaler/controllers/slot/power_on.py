@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import ObjectMeta, format_time
 from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError

@@ -6,7 +6,7 @@ from typing import Final
 
 from homelab_api import names, reserved_keys
 from homelab_api.control_plane import MARKERS
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID, ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.install.policies.builder import Policy, changed_keys, metadata_map, require, resource_rule
 from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces

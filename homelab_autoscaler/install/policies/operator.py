@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from homelab_api import names
-from homelab_api.fivespot import v1alpha1 as fivespot
+from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_autoscaler.install.permissions import (
     CERTIFICATE_SECRETS,
     CLUSTER_API_PERMISSIONS,

@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import Final
 
 from homelab_api import names
-from homelab_api.fivespot import v1alpha1 as fivespot
+from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_autoscaler.install.policies.builder import (
     Policy,
     changed_keys,

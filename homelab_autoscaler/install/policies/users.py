@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.fivespot import v1alpha1 as fivespot
+from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim, Reason, ReclaimSource
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.install.policies.builder import (

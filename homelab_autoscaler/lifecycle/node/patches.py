@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names, reserved_keys
 from homelab_api.core import CoreNode, Taint
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.provider.state.index import PoolIndex
     from homelab_autoscaler.schedule.slot_schedule import SlotSchedules

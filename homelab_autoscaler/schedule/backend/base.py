@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from datetime import datetime, timedelta
 
-    from homelab_api.fivespot.v1alpha1 import (
+    from homelab_api.fivespot.v1beta1 import (
         ClaimRef,
         MachineReason,
         NodeTaint,

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
+from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.schedule.backend.base import RemovalRequest
 
 _MESSAGE: Final = (

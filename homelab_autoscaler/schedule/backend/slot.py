@@ -14,7 +14,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1alpha1 import (
+from homelab_api.fivespot.v1beta1 import (
     ClaimRef,
     MachineCondition,
     MachineReason,

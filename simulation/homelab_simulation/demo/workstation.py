@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import GROUP as SCHEDULE_API_GROUP
+from homelab_api.fivespot.v1beta1 import GROUP as SCHEDULE_API_GROUP
 from homelab_api.meta import KubeObject, ResourceInfo
 from homelab_autoscaler import zones
 from homelab_simulation.demo import pool
@@ -102,7 +102,7 @@ def always_on_schedule(program: str) -> JsonObject:
 
 def _scheduled_machine(**spec: object) -> JsonObject:
     return {
-        "apiVersion": f"{SCHEDULE_API_GROUP}/v1alpha1",
+        "apiVersion": f"{SCHEDULE_API_GROUP}/v1beta1",
         "kind": "ScheduledMachine",
         "metadata": {"name": NAME, "namespace": pool.NAMESPACE},
         "spec": {"slotRef": {"name": NAME}, **spec},

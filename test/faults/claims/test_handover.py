@@ -14,7 +14,7 @@ from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group
 from homelab_autoscaler.claim.names import claim_name

@@ -9,7 +9,7 @@ from virtual.cluster import NAMESPACE
 from virtual.queries import job_commands
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.cli.cluster import Cluster

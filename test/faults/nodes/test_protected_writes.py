@@ -13,7 +13,7 @@ from virtual.queries import is_off_and_idle, job_commands, operator_writes_to
 import homelab_autoscaler
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch

@@ -7,7 +7,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.runtime import MergePatch
 

@@ -7,7 +7,7 @@ from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 

@@ -11,7 +11,7 @@ from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, Pod
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import reclaim as cli_reclaim

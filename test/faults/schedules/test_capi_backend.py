@@ -17,7 +17,7 @@ from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain

@@ -13,7 +13,7 @@ from harness.faults.plans import generate_plans, record_baseline, run_plan
 from virtual.cluster import run_sync
 from virtual.runner import VirtualRunner
 
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apimachinery import resources
 

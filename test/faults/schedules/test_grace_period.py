@@ -8,7 +8,7 @@ from virtual.queries import job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch

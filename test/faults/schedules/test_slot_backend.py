@@ -12,7 +12,7 @@ from virtual.cluster import START, VirtualCluster, run_sync
 from virtual.request_hooks import RequestHook
 
 from homelab_api.core import CoreNode, Lease
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.names import ANNOTATION_SCALE_DOWN_DISABLED
 from homelab_api.v2alpha1 import Call, Node, NodeReclaim

@@ -3,7 +3,7 @@
 import pytest
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 
 POD = {"image": "busybox"}
 TRANSITION_TIME = {"lastTransitionTime": "2026-01-01T00:00:00Z"}
@@ -158,7 +158,7 @@ def test_scheduled_machine_columns_show_schedule_and_next_action(api, collection
     path = collection_path(ScheduledMachine)
     schedule = {"daysOfWeek": ["mon-thu", "sat"], "hoursOfDay": ["9-17"]}
     body = {"metadata": {"name": "office"}, "spec": {"slotRef": {"name": "w1"}, "schedule": schedule}}
-    api.create(path, {"apiVersion": "5spot.finos.org/v1alpha1", "kind": "ScheduledMachine", **body})
+    api.create(path, {"apiVersion": "5spot.finos.org/v1beta1", "kind": "ScheduledMachine", **body})
     condition = {
         **TRANSITION_TIME,
         "type": "Scheduled",

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.crd import definitions
-from homelab_api.fivespot.v1alpha1 import (
+from homelab_api.fivespot.v1beta1 import (
     ClaimRef,
     EmbeddedObject,
     MachinePhase,

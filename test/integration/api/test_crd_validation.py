@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from kube_sandbox.apimachinery.status import ApiStatusError
 

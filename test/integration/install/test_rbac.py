@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, PersistentVolumeClaim, Pod, Secret, VolumeAttachment
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
-from homelab_api.fivespot.v1alpha1 import MachinePhase, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import MachinePhase, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.claim.names import next_claim_name
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope

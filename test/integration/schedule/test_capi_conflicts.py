@@ -3,7 +3,7 @@
 import pytest
 from capi.backend_harness import CapiBackendHarness
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE
 from homelab_autoscaler.runtime import AlreadyExistsError
 from kube_sandbox.apimachinery import resources
 

@@ -5,7 +5,7 @@ from capi.backend_harness import NAMESPACE, capi_cluster_body
 from virtual.cluster import run_sync
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID, ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch, TransportError
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN
 from kube_sandbox.apimachinery import resources
@@ -287,7 +287,7 @@ def test_foreground_deletion_still_waits_for_drain(world):
     world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
-    path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{NAMESPACE}/scheduledmachines/web"
+    path = f"/apis/5spot.finos.org/v1beta1/namespaces/{NAMESPACE}/scheduledmachines/web"
     run_sync(world.admin.delete(path, {"propagationPolicy": "Foreground"}))
     world.reconciler.wake()
     world.run(60)

@@ -11,7 +11,7 @@ from harness.manager import InProcessManager
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime import Client, MergePatch, NotFoundError, SystemClock, load_config
 from homelab_autoscaler.schedule.backend.capi import backend as capi
 from homelab_autoscaler.schedule.backend.capi import delete
@@ -82,7 +82,7 @@ def test_machine_follows_window_reclaim_and_deletion(control_plane, namespace, c
         assert node(namespace) is None
         patch_schedule(exceptions=None)
         control_plane.eventually(ready_status, "the machine is ready in its next window")
-        path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{namespace}/scheduledmachines/{namespace}"
+        path = f"/apis/5spot.finos.org/v1beta1/namespaces/{namespace}/scheduledmachines/{namespace}"
         control_plane.client.delete(path)
         control_plane.eventually(gone, "gone")
         for plural in (

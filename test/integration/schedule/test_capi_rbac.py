@@ -3,7 +3,7 @@
 import pytest
 from capi.backend_harness import MANAGER, CapiBackendHarness
 
-from homelab_api.fivespot.v1alpha1 import GROUP, LABEL_SCHEDULED_MACHINE
+from homelab_api.fivespot.v1beta1 import GROUP, LABEL_SCHEDULED_MACHINE
 from homelab_autoscaler.install.permissions import CLUSTER_API_PERMISSIONS
 from homelab_autoscaler.install.roles import InstallNamespaces, cluster_api_roles, manager_roles
 from kube_sandbox.apimachinery.types import ResourceInfo

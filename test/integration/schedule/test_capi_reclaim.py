@@ -7,7 +7,7 @@ from capi.backend_harness import NAMESPACE
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apimachinery import resources
 

@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.apimachinery.types import ResourceInfo
 
 NIGHT = {"key": "example.com/night", "value": "yes", "effect": "NoSchedule"}
-SCHEDULED = ResourceInfo("5spot.finos.org", "v1alpha1", "ScheduledMachine", "scheduledmachines")
+SCHEDULED = ResourceInfo("5spot.finos.org", "v1beta1", "ScheduledMachine", "scheduledmachines")
 GPU = {"key": "example.com/gpu", "effect": "NoExecute"}
 
 

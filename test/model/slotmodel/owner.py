@@ -7,7 +7,7 @@ request takes effect as soon as it is written. Only machines with `killIfCommand
 from __future__ import annotations
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import ReclaimSource
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord

@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim.transitions import RELEASE_REASONS
 from homelab_autoscaler.controllers.reclaim import controller

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
 from slotmodel import objects, owner, workload

@@ -7,7 +7,7 @@ at the next tick and in the final state.
 from __future__ import annotations
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_api.v2alpha1 import Call, ClaimPhase
 from homelab_autoscaler.claim import attempts
 from slotmodel import owner, schedules

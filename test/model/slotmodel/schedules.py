@@ -7,7 +7,7 @@ None.
 from __future__ import annotations
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, FINALIZER, Mode
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, FINALIZER, Mode
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
 from slotmodel.fake_api import NAMESPACE, SLOT
 from slotmodel.object_store import (

@@ -14,7 +14,7 @@ from virtual.cluster import InProcessTransport, VirtualClock, run_sync
 
 from capi.reconciler import BackendReconciler
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import parse_duration
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor

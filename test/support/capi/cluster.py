@@ -7,7 +7,7 @@ from virtual.cluster import VirtualCluster, run_sync
 from capi.backend_harness import capi_cluster_body, scheduled_machine_body
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox.apimachinery import resources

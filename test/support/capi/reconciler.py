@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 from homelab_api.conditions import merge_conditions
-from homelab_api.fivespot.v1alpha1 import FINALIZER, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import FINALIZER, ScheduledMachine
 from homelab_api.meta import format_time, parse_duration
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest

@@ -14,7 +14,7 @@ from virtual.cluster import run_sync
 
 from capi.monitor import DRAIN_SECONDS, GRACE_SECONDS
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime import NotFoundError
 
 

@@ -13,7 +13,7 @@ from homelab_simulation.demo import pool as demo
 from homelab_simulation.demo.summary import PowerCommand
 from homelab_simulation.machines.machine import MANUAL_SENDER
 
-_SCHEDULE_API = "5spot.finos.org/v1alpha1"
+_SCHEDULE_API = "5spot.finos.org/v1beta1"
 GROUPS, SLOTS, CLAIMS, RECLAIMS = (
     f"/apis/{API_VERSION}/namespaces/{POOLS_NAMESPACE}/{kind}"
     for kind in ("groups", "nodes", "nodeclaims", "nodereclaims")

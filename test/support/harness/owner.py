@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from harness.schedule import SCHEDULE_NAME, ScheduleClient
 from homelab_api import names
 from homelab_api.core import CoreNode, Namespace
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch, NotFoundError
 

@@ -16,7 +16,7 @@ from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from homelab_api.core import CoreNode, Job, Lease, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import KindNotServedError, SystemClock, TooManyRequestsError

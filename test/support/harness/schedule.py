@@ -10,7 +10,7 @@ import contextlib
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.schedule.parser import ScheduleOverride, format_override
 

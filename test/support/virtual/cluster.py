@@ -17,7 +17,7 @@ from harness.cluster import CRDS
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
 from homelab_autoscaler.claim.sources import SOURCES

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from homelab_api.crd import DEFINITIONS, SchemaError, definitions, object_schema
-from homelab_api.fivespot.v1alpha1 import MachineCondition, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import MachineCondition, ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, SlotCondition
 

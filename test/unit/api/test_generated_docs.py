@@ -8,7 +8,7 @@ import pytest
 
 from homelab_api import names, v2alpha1
 from homelab_api.crd import DEFINITIONS, field_descriptions
-from homelab_api.fivespot import v1alpha1
+from homelab_api.fivespot import v1beta1
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle import fsm
@@ -64,7 +64,7 @@ def test_decision_table_page_lists_every_rule(generator):
 @pytest.mark.requirement("CHANGE-6")
 def test_api_reference_lists_every_field_of_every_kind(generator):
     page = generator.api_page()
-    types = [*vars(v2alpha1).values(), *vars(v1alpha1).values()]
+    types = [*vars(v2alpha1).values(), *vars(v1beta1).values()]
     kinds = {kind for kind in types if isinstance(kind, type) and issubclass(kind, KubeObject)}
     assert {definition.model for definition in DEFINITIONS} == kinds
     for kind in kinds:
@@ -100,7 +100,7 @@ def test_field_description_comes_from_attribute_docstring():
 
 def test_api_reference_lists_every_label_annotation_and_taint(generator):
     page = generator.api_page()
-    for name, value in [*vars(names).items(), *vars(v1alpha1).items()]:
+    for name, value in [*vars(names).items(), *vars(v1beta1).items()]:
         if name.isupper() and not name.startswith("_") and isinstance(value, str) and "/" in value:
             assert f"| `{value}` |" in page or value in page.splitlines(), name
 

@@ -10,7 +10,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler import zones

@@ -7,7 +7,7 @@ import pytest
 
 from homelab_api import v2alpha1
 from homelab_api.conditions import ConditionType, Polarity, Severity, new_condition
-from homelab_api.fivespot import v1alpha1
+from homelab_api.fivespot import v1beta1
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 
 
@@ -17,7 +17,7 @@ def test_condition_type_without_polarity_cannot_be_defined():
 
 
 def test_every_condition_enum_has_polarities():
-    enums = [value for api in (v2alpha1, v1alpha1) for name, value in vars(api).items() if name.endswith("Condition")]
+    enums = [value for api in (v2alpha1, v1beta1) for name, value in vars(api).items() if name.endswith("Condition")]
     assert enums
     assert all(issubclass(enum, ConditionType) for enum in enums)
 
@@ -39,7 +39,7 @@ def test_type_on_both_slot_and_claim_has_one_polarity():
         (SlotCondition, "example.com/Audited", True, "Done", Severity.NOTICE),
         (ClaimCondition, "MachineObservedOff", True, "ConfirmedOff", Severity.NORMAL),
         (ClaimCondition, "MachineObservedOff", True, "NoHeartbeat", Severity.PROBLEM),
-        (v1alpha1.MachineCondition, "SpecValid", False, "InvalidSpec", Severity.PROBLEM),
+        (v1beta1.MachineCondition, "SpecValid", False, "InvalidSpec", Severity.PROBLEM),
     ],
 )
 def test_severity_depends_on_status_and_reason(types, kind, status, reason, expected):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import MachineCondition, MachinePhase, MachineReason
+from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, Reason, ReclaimCondition, SlotCondition
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 

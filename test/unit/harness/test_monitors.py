@@ -26,7 +26,7 @@ from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCord
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
 
 
 def booted():

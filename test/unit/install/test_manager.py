@@ -12,7 +12,7 @@ from typer.main import get_command
 from homelab_api import names
 from homelab_api.core import Lease
 from homelab_api.crd import DEFINITIONS
-from homelab_api.fivespot.v1alpha1 import GROUP as SCHEDULES
+from homelab_api.fivespot.v1beta1 import GROUP as SCHEDULES
 from homelab_autoscaler.cli.commands.manager import app
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags
 from homelab_autoscaler.install.permissions import (

@@ -9,7 +9,7 @@ from harness.builders import timestamp_at
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.conditions import last_job_failure
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState

@@ -10,7 +10,7 @@ from doc_snippets import DOCS, code_blocks
 from http_helpers import notification_receiver, run_in_thread
 from structlog.testing import CapturingLogger
 
-from homelab_api.fivespot.v1alpha1 import MachineReason, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import MachineReason, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON, NotificationFormat
 from homelab_autoscaler.notifications.notifier import RETRY_DELAYS, Notifier

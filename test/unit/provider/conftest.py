@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.state.index import PoolIndex

@@ -12,7 +12,7 @@ import pytest
 import yaml
 from rich.console import Console
 
-from homelab_api.fivespot.v1alpha1 import Schedule, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import Schedule, ScheduledMachine
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
 from homelab_autoscaler.cli.output.times import describe_next_change
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_spec

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import random_schedules
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_autoscaler.schedule import evaluation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache, evaluate_schedule

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, Schedule, ScheduledMachine, ScheduledMachineSpec
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, Schedule, ScheduledMachine, ScheduledMachineSpec
 from homelab_autoscaler.schedule.parser import (
     DAYS,
     MAX_DURATION,

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 import pytest
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ClaimRef, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ClaimRef, ScheduledMachine
 from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot

@@ -5,7 +5,7 @@ from itertools import product
 
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import MachinePhase
+from homelab_api.fivespot.v1beta1 import MachinePhase
 from homelab_autoscaler.schedule.table import SCHEDULE_RULES, ScheduleAction, ScheduleInput, match_schedule_rule
 
 INPUT_NAMES = [field.name for field in fields(ScheduleInput)]

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import Schedule
+from homelab_api.fivespot.v1beta1 import Schedule
 from homelab_autoscaler.schedule.parser import parse_schedule
 from homelab_autoscaler.schedule.window import (
     SEARCH_HORIZON,

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_spec
 from homelab_autoscaler.schedule.window import next_change
 from homelab_simulation.demo import workstation

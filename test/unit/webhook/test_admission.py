@@ -1,6 +1,6 @@
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime.webhook import AdmissionRequest

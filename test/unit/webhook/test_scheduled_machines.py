@@ -4,7 +4,7 @@ import copy
 
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
 

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '5'
+    homelab-autoscaler.dev/schema: '6'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -576,7 +576,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '5'
+    homelab-autoscaler.dev/schema: '6'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -950,7 +950,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '5'
+    homelab-autoscaler.dev/schema: '6'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1134,7 +1134,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '5'
+    homelab-autoscaler.dev/schema: '6'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6259,7 +6259,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '5'
+    homelab-autoscaler.dev/schema: '6'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6281,6 +6281,592 @@ spec:
     singular: scheduledmachine
   scope: Namespaced
   versions:
+    - additionalPrinterColumns:
+        - description: 'Phase of the ScheduledMachine.'
+          jsonPath: '.status.phase'
+          name: Phase
+          type: string
+        - description: 'Whether a window is open.'
+          jsonPath: '.status.inSchedule'
+          name: InSchedule
+          type: boolean
+        - description: 'Whether the schedule is enabled.'
+          jsonPath: '.spec.schedule.enabled'
+          name: Enabled
+          type: boolean
+        - description: 'Days of the schedule.'
+          jsonPath: '.spec.schedule.daysOfWeek'
+          name: 'Schedule Days'
+          type: string
+        - description: 'Hours of the schedule.'
+          jsonPath: '.spec.schedule.hoursOfDay'
+          name: 'Schedule Hours'
+          type: string
+        - description: 'Whether the kill switch is on.'
+          jsonPath: '.spec.killSwitch'
+          name: KillSwitch
+          type: boolean
+        - description: 'The next scheduled change.'
+          jsonPath: '.status.conditions[?(@.type=="Scheduled")].message'
+          name: Next
+          type: string
+        - description: 'Time since the object was created.'
+          jsonPath: '.metadata.creationTimestamp'
+          name: Age
+          type: date
+      name: v1beta1
+      schema:
+        openAPIV3Schema:
+          description: 'A machine that joins and leaves the cluster on a schedule.'
+          properties:
+            apiVersion:
+              description: '`5spot.finos.org/v1beta1`.'
+              type: string
+            kind:
+              description: '`ScheduledMachine`.'
+              type: string
+            metadata:
+              type: object
+            spec:
+              description: 'The machine, its schedule and how it is removed.'
+              properties:
+                bootstrapSpec:
+                  description: 'The Cluster API bootstrap config to create for the machine.'
+                  properties:
+                    apiVersion:
+                      description: 'API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.'
+                      maxLength: 1024
+                      type: string
+                    kind:
+                      description: 'Kind of the object.'
+                      maxLength: 1024
+                      type: string
+                    spec:
+                      description: 'Spec of the object, passed on unchanged.'
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                  required:
+                    - apiVersion
+                    - kind
+                    - spec
+                  type: object
+                clusterName:
+                  description: 'The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.'
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                gracefulShutdownTimeout:
+                  default: '5m'
+                  description: 'Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts.'
+                  maxLength: 1024
+                  type: string
+                infrastructureSpec:
+                  description: 'The Cluster API infrastructure object to create for the machine.'
+                  properties:
+                    apiVersion:
+                      description: 'API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.'
+                      maxLength: 1024
+                      type: string
+                    kind:
+                      description: 'Kind of the object.'
+                      maxLength: 1024
+                      type: string
+                    spec:
+                      description: 'Spec of the object, passed on unchanged.'
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                  required:
+                    - apiVersion
+                    - kind
+                    - spec
+                  type: object
+                killIfCommands:
+                  description: 'Programs that trigger a reclaim when they start on the machine. Requires the reclaim agent.'
+                  items:
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                  maxItems: 100
+                  type: array
+                  x-kubernetes-list-type: atomic
+                killSwitch:
+                  default: false
+                  description: 'Remove the machine immediately, without grace period or drain, and keep it out while this is true.'
+                  type: boolean
+                machineTemplate:
+                  description: 'Labels and annotations for the Cluster API Machine.'
+                  nullable: true
+                  properties:
+                    annotations:
+                      additionalProperties:
+                        maxLength: 262144
+                        type: string
+                      description: 'Annotations to add to the Machine.'
+                      maxProperties: 256
+                      type: object
+                    labels:
+                      additionalProperties:
+                        maxLength: 1024
+                        type: string
+                      description: 'Labels to add to the Machine.'
+                      maxProperties: 256
+                      type: object
+                  type: object
+                mode:
+                  default: Always
+                  description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.'
+                  enum:
+                    - Always
+                    - OnDemand
+                  type: string
+                nodeDrainTimeout:
+                  default: '5m'
+                  description: 'Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer.'
+                  maxLength: 1024
+                  type: string
+                nodeTaints:
+                  description: 'Cluster API only. Taints to apply to the machine''s node.'
+                  items:
+                    properties:
+                      effect:
+                        description: 'Effect on pods that do not tolerate the taint.'
+                        enum:
+                          - NoSchedule
+                          - PreferNoSchedule
+                          - NoExecute
+                        type: string
+                      key:
+                        description: 'Taint key.'
+                        maxLength: 1024
+                        type: string
+                      value:
+                        description: 'Taint value. An empty value is the same as none.'
+                        maxLength: 1024
+                        nullable: true
+                        type: string
+                    required:
+                      - key
+                      - effect
+                    type: object
+                  maxItems: 256
+                  type: array
+                  x-kubernetes-list-type: atomic
+                priority:
+                  default: 50
+                  description: 'Has no effect. Accepted for compatibility with 5-Spot manifests.'
+                  format: int64
+                  maximum: 255
+                  minimum: 0
+                  type: integer
+                schedule:
+                  description: 'When the machine is in the cluster.'
+                  properties:
+                    daysOfWeek:
+                      description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
+                      items:
+                        maxLength: 1024
+                        type: string
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    enabled:
+                      default: true
+                      description: 'Whether the schedule is enabled. Do not set this field in Git, because a reclaim sets it to false.'
+                      type: boolean
+                    exceptions:
+                      description: 'Days on which no window is open.'
+                      items:
+                        properties:
+                          from:
+                            description: 'First day, for example `"2026-12-24"`.'
+                            maxLength: 16
+                            type: string
+                          reason:
+                            description: 'Human-readable reason.'
+                            maxLength: 256
+                            type: string
+                          to:
+                            description: 'Last day (inclusive). Defaults to `from`.'
+                            maxLength: 16
+                            type: string
+                        required:
+                          - from
+                        type: object
+                      maxItems: 512
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    hoursOfDay:
+                      description: 'Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas.'
+                      items:
+                        maxLength: 1024
+                        type: string
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    timezone:
+                      default: UTC
+                      description: 'Time zone of the schedule, for example `Europe/Berlin`.'
+                      maxLength: 64
+                      type: string
+                    windows:
+                      description: 'Time ranges with minute precision, in addition to `hoursOfDay`.'
+                      items:
+                        properties:
+                          days:
+                            description: 'Days on which the window starts, for example `mon-fri`. Empty means every day.'
+                            items:
+                              maxLength: 316
+                              type: string
+                            maxItems: 7
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          from:
+                            description: 'Start time (inclusive), for example `"22:30"`.'
+                            maxLength: 16
+                            type: string
+                          to:
+                            description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
+                            maxLength: 16
+                            type: string
+                        required:
+                          - from
+                          - to
+                        type: object
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  type: object
+                slotRef:
+                  description: 'The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead.'
+                  properties:
+                    name:
+                      description: 'Name of a slot in the same namespace.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
+                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'''
+                          rule: 'self.size() <= 40 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
+                  required:
+                    - name
+                  type: object
+              required:
+                - schedule
+              type: object
+              x-kubernetes-validations:
+                - message: 'set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec'
+                  reason: FieldValueRequired
+                  rule: 'has(self.slotRef) || (has(self.clusterName) && has(self.bootstrapSpec) && has(self.infrastructureSpec))'
+                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are only for Cluster API: remove them, or remove slotRef'
+                  reason: FieldValueForbidden
+                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.nodeTaints))'
+                - message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
+                  reason: FieldValueForbidden
+                  rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'
+            status:
+              default:
+                observedGeneration: -1
+              description: 'Observed state of the schedule and its machine.'
+              properties:
+                appliedNodeTaints:
+                  description: 'Taints that the operator added to the node.'
+                  items:
+                    properties:
+                      effect:
+                        description: 'Effect on pods that do not tolerate the taint.'
+                        enum:
+                          - NoSchedule
+                          - PreferNoSchedule
+                          - NoExecute
+                        type: string
+                      key:
+                        description: 'Taint key.'
+                        maxLength: 1024
+                        type: string
+                      value:
+                        description: 'Taint value. An empty value is the same as none.'
+                        maxLength: 1024
+                        nullable: true
+                        type: string
+                    required:
+                      - key
+                      - effect
+                    type: object
+                  maxItems: 256
+                  type: array
+                  x-kubernetes-list-type: atomic
+                bootstrapRef:
+                  description: 'The Cluster API bootstrap config.'
+                  properties:
+                    apiVersion:
+                      description: 'API group and version of the object.'
+                      maxLength: 316
+                      type: string
+                    kind:
+                      description: 'Kind of the object.'
+                      maxLength: 316
+                      type: string
+                    name:
+                      description: 'Name of the object.'
+                      maxLength: 316
+                      type: string
+                    namespace:
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
+                      maxLength: 316
+                      type: string
+                    uid:
+                      description: 'UID of the object.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - name
+                  type: object
+                claimRef:
+                  description: 'The active claim of the slot.'
+                  properties:
+                    call:
+                      description: 'Source of the claim.'
+                      enum:
+                        - IncreaseSize
+                        - Manual
+                        - Schedule
+                        - Adopt
+                        - ManualPowerOn
+                      type: string
+                    name:
+                      description: 'Name of the claim.'
+                      maxLength: 316
+                      type: string
+                    uid:
+                      description: 'UID of the claim.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - name
+                    - uid
+                  type: object
+                conditions:
+                  description: 'Conditions of the ScheduledMachine.'
+                  items:
+                    properties:
+                      lastTransitionTime:
+                        description: 'When `status` last changed.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      message:
+                        description: 'Human-readable details.'
+                        maxLength: 32768
+                        type: string
+                      observedGeneration:
+                        description: 'Generation of the spec that the condition describes.'
+                        format: int64
+                        type: integer
+                      reason:
+                        description: 'Machine-readable reason in CamelCase.'
+                        maxLength: 1024
+                        type: string
+                      status:
+                        description: 'True, False or Unknown.'
+                        enum:
+                          - 'True'
+                          - 'False'
+                          - Unknown
+                        type: string
+                      type:
+                        description: 'Type of the condition.'
+                        maxLength: 316
+                        minLength: 1
+                        type: string
+                    required:
+                      - type
+                      - status
+                    type: object
+                  maxItems: 32
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - type
+                  x-kubernetes-list-type: map
+                inSchedule:
+                  description: 'Whether a window is open.'
+                  type: boolean
+                infrastructureRef:
+                  description: 'The Cluster API infrastructure object.'
+                  properties:
+                    apiVersion:
+                      description: 'API group and version of the object.'
+                      maxLength: 316
+                      type: string
+                    kind:
+                      description: 'Kind of the object.'
+                      maxLength: 316
+                      type: string
+                    name:
+                      description: 'Name of the object.'
+                      maxLength: 316
+                      type: string
+                    namespace:
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
+                      maxLength: 316
+                      type: string
+                    uid:
+                      description: 'UID of the object.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - name
+                  type: object
+                lastScheduledTime:
+                  description: 'When the schedule last requested the machine.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                machineRef:
+                  description: 'The Cluster API Machine.'
+                  properties:
+                    apiVersion:
+                      description: 'API group and version of the object.'
+                      maxLength: 316
+                      type: string
+                    kind:
+                      description: 'Kind of the object.'
+                      maxLength: 316
+                      type: string
+                    name:
+                      description: 'Name of the object.'
+                      maxLength: 316
+                      type: string
+                    namespace:
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
+                      maxLength: 316
+                      type: string
+                    uid:
+                      description: 'UID of the object.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - name
+                  type: object
+                message:
+                  description: 'Human-readable explanation of the phase.'
+                  maxLength: 32768
+                  type: string
+                nextActivation:
+                  description: 'When the next window opens.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                nextCleanup:
+                  description: 'When the current window closes. During a grace period, when the grace period ends.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                nodeRef:
+                  description: 'The machine''s node.'
+                  properties:
+                    apiVersion:
+                      description: 'API group and version of the object.'
+                      maxLength: 316
+                      type: string
+                    kind:
+                      description: 'Kind of the object.'
+                      maxLength: 316
+                      type: string
+                    name:
+                      description: 'Name of the object.'
+                      maxLength: 316
+                      type: string
+                    namespace:
+                      description: 'Namespace of the object. Empty means the namespace of the ScheduledMachine.'
+                      maxLength: 316
+                      type: string
+                    uid:
+                      description: 'UID of the object.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - name
+                  type: object
+                observedGeneration:
+                  description: 'Generation of the spec that this status describes.'
+                  format: int64
+                  type: integer
+                phase:
+                  description: 'Current phase.'
+                  enum:
+                    - Pending
+                    - Active
+                    - ShuttingDown
+                    - Inactive
+                    - Disabled
+                    - Terminated
+                    - EmergencyRemove
+                    - Error
+                  type: string
+                providerID:
+                  description: 'Provider ID of the machine.'
+                  maxLength: 1024
+                  type: string
+                reclaim:
+                  description: 'The most recent emergency reclaim.'
+                  properties:
+                    byHand:
+                      description: 'A user reclaimed this Cluster API machine manually, so enabling the schedule does not return it.'
+                      type: boolean
+                    disabledGeneration:
+                      description: 'First generation observed after the reclaim disabled the schedule.'
+                      format: int64
+                      type: integer
+                    handledAt:
+                      description: 'When the reclaim was completed.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    nodeName:
+                      description: 'Name of the reclaimed node.'
+                      maxLength: 316
+                      type: string
+                    nodeUid:
+                      description: 'UID of the node.'
+                      maxLength: 316
+                      type: string
+                    reason:
+                      description: 'Reason given in the request.'
+                      maxLength: 1024
+                      type: string
+                    requestedAt:
+                      description: 'Time given in the request.'
+                      maxLength: 316
+                      type: string
+                    returnedAt:
+                      description: 'When the schedule returned the machine to the cluster.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    returns:
+                      description: 'Number of automatic returns in short succession. Each one increases the delay before the next.'
+                      format: int64
+                      type: integer
+                  type: object
+                shutdownStartedAt:
+                  description: 'When the current grace period started.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                skipUntil:
+                  description: 'The machine is not claimed again before this time, because its claim was deleted manually.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+              type: object
+          required:
+            - spec
+          type: object
+      served: true
+      storage: true
+      subresources:
+        status: {}
     - additionalPrinterColumns:
         - description: 'Phase of the ScheduledMachine.'
           jsonPath: '.status.phase'
@@ -6864,7 +7450,7 @@ spec:
             - spec
           type: object
       served: true
-      storage: true
+      storage: false
       subresources:
         status: {}
 {{- end }}

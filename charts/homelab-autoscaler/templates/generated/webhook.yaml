@@ -168,12 +168,12 @@ webhooks:
       - expression: 'request.userInfo.username != "system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}"'
         name: not-the-manager
     matchPolicy: Equivalent
-    name: scheduledmachine-v1alpha1.kb.io
+    name: scheduledmachine-v1beta1.kb.io
     rules:
       - apiGroups:
           - '5spot.finos.org'
         apiVersions:
-          - v1alpha1
+          - v1beta1
         operations:
           - CREATE
           - UPDATE

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RETURN_NOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RETURN_NOW
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch
 from homelab_autoscaler.phase import observed_power
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter

@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason, ObjectRef
+from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason, ObjectRef
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, ForbiddenError
 from homelab_autoscaler.schedule.backend.base import BackendResult
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from datetime import datetime, timedelta
 
-    from homelab_api.fivespot.v1alpha1 import EmbeddedObject, ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import EmbeddedObject, ScheduledMachine
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.base import MachineRefs

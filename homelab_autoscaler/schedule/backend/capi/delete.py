@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
+from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_autoscaler.schedule.backend.capi.discovery import BOOTSTRAP_GROUPS, INFRASTRUCTURE_GROUPS
 from homelab_autoscaler.schedule.backend.capi.objects import (
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, Unstructured
 

@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names, reserved_keys
 from homelab_api.conditions import new_condition
 from homelab_api.core import Taint
-from homelab_api.fivespot.v1alpha1 import (
+from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_APPLIED_TAINTS,
     ANNOTATION_MACHINE_UID,
     MAX_ENTRIES,
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.runtime import ApiError

@@ -20,7 +20,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef
 from homelab_api.meta import format_duration, parse_duration
 from homelab_autoscaler.claim.names import label_value
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Container
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import EmbeddedObject, ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import EmbeddedObject, ScheduledMachine
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
 

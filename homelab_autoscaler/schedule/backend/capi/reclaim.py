@@ -16,7 +16,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
+from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.reclaim.auto_return import new_capi_reclaim_status, with_disabled_generation
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason, ObjectRef
+from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason, ObjectRef
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import observed_power
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import Condition
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects

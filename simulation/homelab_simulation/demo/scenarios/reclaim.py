@@ -18,7 +18,7 @@ from rich.text import Text
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, Namespace, Pod, Secret
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.reclaim.config_map import AGENT_LABELS, POLL_INTERVAL_MS, config_map_name

@@ -14,7 +14,7 @@ from rich.console import Group as Lines
 from rich.text import Text
 
 from homelab_api.core import Secret
-from homelab_api.fivespot.v1alpha1 import MachinePhase, MachineReason, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import MachinePhase, MachineReason, ScheduledMachine
 from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, SlotPhase
 from homelab_autoscaler.cli.errors import CommandError

@@ -27,7 +27,7 @@ from harness.monitors.power import MANUAL_SENDER
 from harness.monitors.schedules import WindowTracker, deleted_by_operator
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

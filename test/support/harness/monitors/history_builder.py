@@ -12,7 +12,7 @@ from harness.monitors import RunHistory, TargetRead, check
 from harness.monitors.base import Prediction
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_autoscaler.settings import Settings
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from harness.monitors.base import (
 )
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import Reason, ReclaimSource
 
 if TYPE_CHECKING:

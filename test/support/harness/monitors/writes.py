@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from harness.monitors.base import Monitor, annotations, parse_timestamp, phase, requests_machine
 from harness.record import ObjectChange
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import FINALIZER
+from homelab_api.fivespot.v1beta1 import FINALIZER
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -12,7 +12,7 @@ from harness.scenarios.lifecycle import READINESS_TAINT
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Namespace
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError

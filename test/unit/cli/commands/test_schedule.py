@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from rich.console import Console
 
-from homelab_api.fivespot.v1alpha1 import Schedule
+from homelab_api.fivespot.v1beta1 import Schedule
 from homelab_autoscaler.cli.commands.schedule import extend_window, skip_window
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart

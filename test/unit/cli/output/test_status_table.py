@@ -7,7 +7,7 @@ import pytest
 from rich.console import Console
 
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim
 from homelab_autoscaler.cli.output.status_table import pool_table
 from homelab_autoscaler.views.slot_summary import summarize_slots

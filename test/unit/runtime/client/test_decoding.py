@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Lease, Pod
-from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler import bounded_json
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction

@@ -2,7 +2,7 @@
 
 from datetime import UTC, datetime, timedelta
 
-from homelab_api.fivespot.v1alpha1 import MachineReason, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import MachineReason, ScheduledMachine
 from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
 

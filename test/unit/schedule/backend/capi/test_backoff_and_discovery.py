@@ -5,7 +5,7 @@ from datetime import timedelta
 import orjson
 import pytest
 
-from homelab_api.fivespot.v1alpha1 import MachineReason, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import MachineReason, ScheduledMachine
 from homelab_autoscaler.runtime.client.transport import Reply
 from homelab_autoscaler.runtime.errors import BadRequestError, KindNotServedError, NotFoundError, UnavailableError
 from homelab_autoscaler.schedule.backend.capi.create import CreationBackoff

@@ -6,7 +6,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID, NodeTaint, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID, NodeTaint, ScheduledMachine
 from homelab_autoscaler.schedule.backend.capi.node import (
     applied_taints,
     plan_taints,

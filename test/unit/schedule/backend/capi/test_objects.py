@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef, ScheduledMachine
 from homelab_api.meta import ResourceInfo
 from homelab_autoscaler.schedule.backend.capi.discovery import model_for
 from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects

@@ -11,7 +11,7 @@ from typing import Annotated, ClassVar, Final, TypeAlias
 
 from pydantic import Field
 
-from homelab_api.fivespot.v1alpha1.enums import MachinePhase, Mode
+from homelab_api.fivespot.v1beta1.enums import MachinePhase, Mode
 from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import AnyObject, Bounds, CelRule, ExplicitDefault, ListType, Nullable, OneOf
@@ -272,7 +272,7 @@ class ScheduledMachineStatus(KubeModel):
 class ScheduledMachine(TolerantObject):
     """A machine that joins and leaves the cluster on a schedule."""
 
-    resource: ClassVar[ResourceInfo] = ResourceInfo(GROUP, "v1alpha1", "ScheduledMachine", "scheduledmachines")
+    resource: ClassVar[ResourceInfo] = ResourceInfo(GROUP, "v1beta1", "ScheduledMachine", "scheduledmachines")
 
     spec: ScheduledMachineSpec
     """The machine, its schedule and how it is removed."""

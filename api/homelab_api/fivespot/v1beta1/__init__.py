@@ -1,7 +1,7 @@
-"""5spot.finos.org/v1alpha1: the ScheduledMachine kind with its enums, labels and annotations."""
+"""5spot.finos.org/v1beta1: the ScheduledMachine kind with its enums, labels and annotations."""
 
-from homelab_api.fivespot.v1alpha1.enums import MachineCondition, MachinePhase, MachineReason, Mode
-from homelab_api.fivespot.v1alpha1.scheduled_machine import (
+from homelab_api.fivespot.v1beta1.enums import MachineCondition, MachinePhase, MachineReason, Mode
+from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ANNOTATION_ABANDON,
     ANNOTATION_APPLIED_TAINTS,
     ANNOTATION_MACHINE_UID,
