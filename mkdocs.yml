@@ -75,6 +75,7 @@ nav:
       - Request machines:
           - guides/cluster-autoscaler.md
           - guides/schedules.md
+          - guides/schedule-providers.md
           - guides/reclaim.md
           - guides/reclaim-agent.md
           - guides/boot-throttling.md

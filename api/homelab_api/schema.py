@@ -167,6 +167,11 @@ GroupName: TypeAlias = Annotated[
     ),
 ]
 """The name of a Group, which must be valid both as an object name and as a label value."""
+KindName: TypeAlias = Annotated[
+    str,
+    Bounds(min_length=1, max_length=63),
+    _pattern_rule("^[A-Z][A-Za-z0-9]*$", "a kind", "use letters and digits, with an upper-case letter first"),
+]
 LabelValue: TypeAlias = Annotated[
     str,
     Bounds(max_length=63),

@@ -43,6 +43,38 @@ spec:
                 description: When the machine is in the cluster.
                 type: object
                 properties:
+                  apiVersion:
+                    description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
+                      message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
+                        as in spotschedules.5spot.finos.org/v1alpha1'
+                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the
+                        group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+                  kind:
+                    description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
+                    type: string
+                    maxLength: 63
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
+                      message: 'not a kind: use letters and digits, with an upper-case letter first'
+                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
+                        letter first'''
+                  name:
+                    description: Name of the schedule provider, in the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
                   daysOfWeek:
                     description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                       by commas.
@@ -122,6 +154,16 @@ spec:
                       sets it to false.
                     type: boolean
                     default: true
+                x-kubernetes-validations:
+                - rule: has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)
+                  message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
+                  reason: FieldValueRequired
+                - rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay)
+                    || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
+                    || size(self.exceptions) == 0)'
+                  message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider:
+                    remove them, or remove apiVersion, kind and name'
+                  reason: FieldValueForbidden
               slotRef:
                 description: The slot that follows this schedule. Immutable. Omit it to create the machine with
                   Cluster API instead.
@@ -493,6 +535,34 @@ spec:
                   - effect
                 x-kubernetes-list-type: atomic
                 maxItems: 256
+              spotSchedule:
+                description: The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.
+                type: object
+                properties:
+                  resolved:
+                    description: Whether the schedule provider currently gives an answer.
+                    type: boolean
+                  active:
+                    description: The last known answer. It holds while `resolved` is false. Unset if there has never
+                      been an answer.
+                    type: boolean
+                  reason:
+                    description: Reason of the SpotScheduleResolved condition.
+                    type: string
+                    maxLength: 316
+                  message:
+                    description: Message of the SpotScheduleResolved condition.
+                    type: string
+                    maxLength: 32768
+                  providerGeneration:
+                    description: The schedule provider's `status.observedGeneration` at its last answer. Informational.
+                    type: integer
+                    format: int64
+                  lastTransitionTime:
+                    description: When `active` last changed.
+                    type: string
+                    format: date-time
+                    maxLength: 64
               reclaim:
                 description: The most recent emergency reclaim.
                 type: object
@@ -645,6 +715,38 @@ spec:
                 description: When the machine is in the cluster.
                 type: object
                 properties:
+                  apiVersion:
+                    description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
+                      message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
+                        as in spotschedules.5spot.finos.org/v1alpha1'
+                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the
+                        group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+                  kind:
+                    description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
+                    type: string
+                    maxLength: 63
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
+                      message: 'not a kind: use letters and digits, with an upper-case letter first'
+                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
+                        letter first'''
+                  name:
+                    description: Name of the schedule provider, in the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
                   daysOfWeek:
                     description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                       by commas.
@@ -724,6 +826,16 @@ spec:
                       sets it to false.
                     type: boolean
                     default: true
+                x-kubernetes-validations:
+                - rule: has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)
+                  message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
+                  reason: FieldValueRequired
+                - rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay)
+                    || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
+                    || size(self.exceptions) == 0)'
+                  message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider:
+                    remove them, or remove apiVersion, kind and name'
+                  reason: FieldValueForbidden
               slotRef:
                 description: The slot that follows this schedule. Immutable. Omit it to create the machine with
                   Cluster API instead.
@@ -1095,6 +1207,34 @@ spec:
                   - effect
                 x-kubernetes-list-type: atomic
                 maxItems: 256
+              spotSchedule:
+                description: The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.
+                type: object
+                properties:
+                  resolved:
+                    description: Whether the schedule provider currently gives an answer.
+                    type: boolean
+                  active:
+                    description: The last known answer. It holds while `resolved` is false. Unset if there has never
+                      been an answer.
+                    type: boolean
+                  reason:
+                    description: Reason of the SpotScheduleResolved condition.
+                    type: string
+                    maxLength: 316
+                  message:
+                    description: Message of the SpotScheduleResolved condition.
+                    type: string
+                    maxLength: 32768
+                  providerGeneration:
+                    description: The schedule provider's `status.observedGeneration` at its last answer. Informational.
+                    type: integer
+                    format: int64
+                  lastTransitionTime:
+                    description: When `active` last changed.
+                    type: string
+                    format: date-time
+                    maxLength: 64
               reclaim:
                 description: The most recent emergency reclaim.
                 type: object

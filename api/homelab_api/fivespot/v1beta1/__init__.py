@@ -13,6 +13,7 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     GROUP,
     LABEL_SCHEDULED_MACHINE,
     MAX_ENTRIES,
+    SCHEDULE_PROVIDER_GROUP,
     ClaimRef,
     EmbeddedObject,
     MachineTemplate,
@@ -24,6 +25,7 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ScheduledMachineSpec,
     ScheduledMachineStatus,
     ScheduleException,
+    SpotScheduleStatus,
     TimeWindow,
 )
 
@@ -39,6 +41,7 @@ __all__ = [
     "GROUP",
     "LABEL_SCHEDULED_MACHINE",
     "MAX_ENTRIES",
+    "SCHEDULE_PROVIDER_GROUP",
     "ClaimRef",
     "EmbeddedObject",
     "MachineCondition",
@@ -54,5 +57,6 @@ __all__ = [
     "ScheduledMachine",
     "ScheduledMachineSpec",
     "ScheduledMachineStatus",
+    "SpotScheduleStatus",
     "TimeWindow",
 ]

@@ -14,12 +14,24 @@ from pydantic import Field
 from homelab_api.fivespot.v1beta1.enums import MachinePhase, Mode
 from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import AnyObject, Bounds, CelRule, ExplicitDefault, ListType, Nullable, OneOf
+from homelab_api.schema import (
+    AnyObject,
+    Bounds,
+    CelRule,
+    DnsSubdomain,
+    ExplicitDefault,
+    KindName,
+    ListType,
+    Nullable,
+    OneOf,
+)
 from homelab_api.v2alpha1.enums import Call
 from homelab_api.v2alpha1.nodeclaim import SlotRef
 
 GROUP: Final = "5spot.finos.org"
 """API group of ScheduledMachine. Also the prefix of its labels, annotations and finalizer."""
+SCHEDULE_PROVIDER_GROUP: Final = f"spotschedules.{GROUP}"
+"""API group of all schedule providers."""
 FINALIZER: Final = f"{GROUP}/scheduledmachine"
 """On a ScheduledMachine, from the first reconcile: the machine is removed before the object is deleted."""
 LABEL_SCHEDULED_MACHINE: Final = f"{GROUP}/scheduled-machine"
@@ -70,9 +82,48 @@ class ScheduleException(KubeModel):
     """Human-readable reason."""
 
 
-class Schedule(KubeModel):
-    """When the machine is in the cluster: `daysOfWeek` and `hoursOfDay`, plus `windows`, minus `exceptions`."""
+_REFERENCE_IS_COMPLETE: Final = CelRule(
+    "has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)",
+    "a reference to a schedule provider is incomplete: set all of apiVersion, kind and name",
+    reason="FieldValueRequired",
+)
+_REFERENCE_EXCLUDES_WINDOWS: Final = CelRule(
+    "!has(self.kind) || "
+    + " && ".join(
+        f"(!has(self.{field}) || size(self.{field}) == 0)"
+        for field in ("daysOfWeek", "hoursOfDay", "windows", "exceptions")
+    ),
+    "daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or "
+    "remove apiVersion, kind and name",
+    reason="FieldValueForbidden",
+)
+_API_VERSION_FIX: Final = f"use the group {SCHEDULE_PROVIDER_GROUP}, as in {SCHEDULE_PROVIDER_GROUP}/v1alpha1"
+_ProviderApiVersion: TypeAlias = Annotated[
+    str,
+    Bounds(min_length=1, max_length=253),
+    CelRule(
+        f"self.matches('^{SCHEDULE_PROVIDER_GROUP.replace('.', '[.]')}/[A-Za-z0-9][-A-Za-z0-9.]*$')",
+        f"not the apiVersion of a schedule provider: {_API_VERSION_FIX}",
+        f"'\"' + self + '\" is not the apiVersion of a schedule provider: {_API_VERSION_FIX}'",
+    ),
+]
 
+
+class Schedule(KubeModel):
+    """When the machine is in the cluster: either inline windows, or a reference to a schedule provider.
+
+    The inline windows are `daysOfWeek` and `hoursOfDay`, plus `windows`, minus `exceptions`. A reference consists of
+    `apiVersion`, `kind` and `name`.
+    """
+
+    rules: ClassVar[tuple[CelRule, ...]] = (_REFERENCE_IS_COMPLETE, _REFERENCE_EXCLUDES_WINDOWS)
+
+    api_version: _ProviderApiVersion | None = None
+    """API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`."""
+    kind: KindName | None = None
+    """Kind of the schedule provider, for example `TimeBasedSpotSchedule`."""
+    name: DnsSubdomain | None = None
+    """Name of the schedule provider, in the namespace of the ScheduledMachine."""
     days_of_week: _Ranges = Field(default_factory=list)
     """Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas."""
     hours_of_day: _Ranges = Field(default_factory=list)
@@ -87,6 +138,11 @@ class Schedule(KubeModel):
     """Time zone of the schedule, for example `Europe/Berlin`."""
     enabled: bool = True
     """Whether the schedule is enabled. Do not set this field in Git, because a reclaim sets it to false."""
+
+    @property
+    def is_reference(self) -> bool:
+        """Whether a schedule provider decides. `timezone` and `enabled` have their defaults on a reference too."""
+        return bool(self.api_version or self.kind or self.name)
 
 
 class EmbeddedObject(KubeModel):
@@ -228,6 +284,23 @@ class ReclaimStatus(KubeModel):
     """Number of automatic returns in short succession. Each one increases the delay before the next."""
 
 
+class SpotScheduleStatus(KubeModel):
+    """The last known answer of the schedule provider."""
+
+    resolved: bool = False
+    """Whether the schedule provider currently gives an answer."""
+    active: bool | None = None
+    """The last known answer. It holds while `resolved` is false. Unset if there has never been an answer."""
+    reason: ShortString = ""
+    """Reason of the SpotScheduleResolved condition."""
+    message: Annotated[str, Bounds(max_length=32768)] = ""
+    """Message of the SpotScheduleResolved condition."""
+    provider_generation: int | None = None
+    """The schedule provider's `status.observedGeneration` at its last answer. Informational."""
+    last_transition_time: Time | None = None
+    """When `active` last changed."""
+
+
 class ScheduledMachineStatus(KubeModel):
     """Observed state of the schedule and its machine."""
 
@@ -261,6 +334,8 @@ class ScheduledMachineStatus(KubeModel):
     """The active claim of the slot."""
     applied_node_taints: NodeTaints = Field(default_factory=list)
     """Taints that the operator added to the node."""
+    spot_schedule: SpotScheduleStatus | None = None
+    """The last known answer of the schedule provider. Only set if `spec.schedule` is a reference."""
     reclaim: ReclaimStatus | None = None
     """The most recent emergency reclaim."""
     conditions: Conditions = Field(default_factory=list)

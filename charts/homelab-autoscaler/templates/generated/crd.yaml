@@ -6461,6 +6461,15 @@ spec:
                 schedule:
                   description: 'When the machine is in the cluster.'
                   properties:
+                    apiVersion:
+                      description: 'API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'
+                          messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+                          rule: 'self.matches(''^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$'')'
                     daysOfWeek:
                       description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                       items:
@@ -6503,6 +6512,24 @@ spec:
                       maxItems: 256
                       type: array
                       x-kubernetes-list-type: atomic
+                    kind:
+                      description: 'Kind of the schedule provider, for example `TimeBasedSpotSchedule`.'
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a kind: use letters and digits, with an upper-case letter first'
+                          messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case letter first'''
+                          rule: 'self.matches(''^[A-Z][A-Za-z0-9]*$'')'
+                    name:
+                      description: 'Name of the schedule provider, in the namespace of the ScheduledMachine.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                     timezone:
                       default: UTC
                       description: 'Time zone of the schedule, for example `Europe/Berlin`.'
@@ -6536,6 +6563,13 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                   type: object
+                  x-kubernetes-validations:
+                    - message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
+                      reason: FieldValueRequired
+                      rule: 'has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)'
+                    - message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
+                      reason: FieldValueForbidden
+                      rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay) || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
                 slotRef:
                   description: 'The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead.'
                   properties:
@@ -6859,6 +6893,33 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
+                spotSchedule:
+                  description: 'The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.'
+                  properties:
+                    active:
+                      description: 'The last known answer. It holds while `resolved` is false. Unset if there has never been an answer.'
+                      type: boolean
+                    lastTransitionTime:
+                      description: 'When `active` last changed.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    message:
+                      description: 'Message of the SpotScheduleResolved condition.'
+                      maxLength: 32768
+                      type: string
+                    providerGeneration:
+                      description: 'The schedule provider''s `status.observedGeneration` at its last answer. Informational.'
+                      format: int64
+                      type: integer
+                    reason:
+                      description: 'Reason of the SpotScheduleResolved condition.'
+                      maxLength: 316
+                      type: string
+                    resolved:
+                      description: 'Whether the schedule provider currently gives an answer.'
+                      type: boolean
+                  type: object
               type: object
           required:
             - spec
@@ -7047,6 +7108,15 @@ spec:
                 schedule:
                   description: 'When the machine is in the cluster.'
                   properties:
+                    apiVersion:
+                      description: 'API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'
+                          messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+                          rule: 'self.matches(''^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$'')'
                     daysOfWeek:
                       description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                       items:
@@ -7089,6 +7159,24 @@ spec:
                       maxItems: 256
                       type: array
                       x-kubernetes-list-type: atomic
+                    kind:
+                      description: 'Kind of the schedule provider, for example `TimeBasedSpotSchedule`.'
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a kind: use letters and digits, with an upper-case letter first'
+                          messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case letter first'''
+                          rule: 'self.matches(''^[A-Z][A-Za-z0-9]*$'')'
+                    name:
+                      description: 'Name of the schedule provider, in the namespace of the ScheduledMachine.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                     timezone:
                       default: UTC
                       description: 'Time zone of the schedule, for example `Europe/Berlin`.'
@@ -7122,6 +7210,13 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                   type: object
+                  x-kubernetes-validations:
+                    - message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
+                      reason: FieldValueRequired
+                      rule: 'has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)'
+                    - message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
+                      reason: FieldValueForbidden
+                      rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay) || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
                 slotRef:
                   description: 'The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead.'
                   properties:
@@ -7445,6 +7540,33 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
+                spotSchedule:
+                  description: 'The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.'
+                  properties:
+                    active:
+                      description: 'The last known answer. It holds while `resolved` is false. Unset if there has never been an answer.'
+                      type: boolean
+                    lastTransitionTime:
+                      description: 'When `active` last changed.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    message:
+                      description: 'Message of the SpotScheduleResolved condition.'
+                      maxLength: 32768
+                      type: string
+                    providerGeneration:
+                      description: 'The schedule provider''s `status.observedGeneration` at its last answer. Informational.'
+                      format: int64
+                      type: integer
+                    reason:
+                      description: 'Reason of the SpotScheduleResolved condition.'
+                      maxLength: 316
+                      type: string
+                    resolved:
+                      description: 'Whether the schedule provider currently gives an answer.'
+                      type: boolean
+                  type: object
               type: object
           required:
             - spec
