@@ -131,7 +131,7 @@ class SlotSnapshot:
             return f"Kubernetes Node {self.node.name}, {self.node.unreadable_reason}"
         requesters: list[NodeClaim | ScheduledMachine] = [
             *(claim for claim in self.claims if claim.active),
-            *(obj for obj in self.schedules if obj.spec.schedule.enabled and not obj.spec.kill_switch),
+            *(obj for obj in self.schedules if obj.spec.is_enabled and not obj.spec.kill_switch),
         ]
         for obj in requesters:
             if obj.spec.unsupported_reason and not obj.deleting:

@@ -97,7 +97,7 @@ def _return_now_removal(machine: ScheduledMachine) -> dict[str, None]:
 
 def was_reenabled(machine: ScheduledMachine) -> bool:
     """Return whether the schedule was enabled again after a reclaim disabled it."""
-    return machine.spec.schedule.enabled and ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
+    return machine.spec.is_enabled and ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
 
 
 def reenable_command(machine: ScheduledMachine) -> str:

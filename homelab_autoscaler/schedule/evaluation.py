@@ -32,7 +32,7 @@ class ScheduleState:
     """The state of a schedule at one point in time.
 
     Attributes:
-        enabled: `spec.schedule.enabled`.
+        enabled: Both `spec.enabled` and `spec.schedule.enabled` are true.
         kill_switch: `spec.killSwitch`, which removes the machine immediately and keeps it out of the cluster.
         errors: All validation errors of the ScheduledMachine.
         calendar: The parsed schedule, or None if it is invalid.
@@ -86,13 +86,13 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
             fix="upgrade the operator, or change the value",
             blocks=Blocks.SCHEDULE,
         )
-        return ScheduleState(spec.schedule.enabled, spec.kill_switch, errors=(unsupported,))
+        return ScheduleState(spec.is_enabled, spec.kill_switch, errors=(unsupported,))
     annotations = machine.metadata.annotations
     errors = validate_spec(spec, machine.name)
     override_error = validate_override(annotations)
     if override_error is not None:
         errors.append(override_error)
-    base_state = ScheduleState(spec.schedule.enabled, spec.kill_switch, errors=tuple(errors))
+    base_state = ScheduleState(spec.is_enabled, spec.kill_switch, errors=tuple(errors))
     manual_override = parse_override(annotations)
     if manual_override is not None and now >= manual_override.until:
         manual_override = None

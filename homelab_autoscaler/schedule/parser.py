@@ -87,7 +87,7 @@ def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError
     """
     errors: list[FieldError] = []
     _parse_calendar(spec.schedule, errors)
-    errors += _check_completeness(spec.schedule)
+    errors += _check_completeness(spec)
     for field, text in (
         ("spec.gracefulShutdownTimeout", spec.graceful_shutdown_timeout),
         ("spec.nodeDrainTimeout", spec.node_drain_timeout),
@@ -162,8 +162,9 @@ def _parse_duration(text: str) -> timedelta | None:
     return value if value <= MAX_DURATION else None
 
 
-def _check_completeness(schedule: Schedule) -> list[FieldError]:
+def _check_completeness(spec: ScheduledMachineSpec) -> list[FieldError]:
     """Return an error if the schedule parses but is incomplete, for example if it has days but no hours."""
+    schedule = spec.schedule
     days, hours = bool(schedule.days_of_week), bool(schedule.hours_of_day)
     if days and not hours:
         fix = "set hours such as 9-17, or 0-23 for whole days"
@@ -175,7 +176,7 @@ def _check_completeness(schedule: Schedule) -> list[FieldError]:
         return [
             FieldError("spec.schedule.daysOfWeek", "", fix, Blocks.CREATION, "is not allowed when hoursOfDay is set")
         ]
-    if schedule.enabled and not (days or schedule.windows):
+    if spec.is_enabled and not (days or schedule.windows):
         fix = "set daysOfWeek and hoursOfDay, add windows, or set enabled to false"
         return [FieldError("spec.schedule", "", fix, Blocks.CREATION, "never opens a window")]
     return []

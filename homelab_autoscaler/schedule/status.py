@@ -55,13 +55,6 @@ _REMOVAL_ACTIONS: Final = frozenset(
         ScheduleAction.CONTINUE_REMOVAL,
     }
 )
-_FIXED_MESSAGES: Final = {
-    MachinePhase.TERMINATED: (
-        "the kill switch keeps the machine out of the cluster. To bring it back, set spec.killSwitch to false"
-    ),
-    MachinePhase.DISABLED: "the schedule is disabled. To enable it, set spec.schedule.enabled to true",
-}
-"""Phases that always have the same message."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +102,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
     status = ScheduledMachineStatus(
         phase=phase,
         message=message,
+        ready=phase is MachinePhase.ACTIVE,
         in_schedule=schedule.in_window,
         next_activation=schedule.opens_at if schedule.in_effect else None,
         next_cleanup=timestamps.grace_ends_at or _closes_at(schedule),
@@ -182,7 +176,7 @@ def _scheduled_while_disabled(snapshot: ScheduleSnapshot) -> Condition:
     machine = snapshot.machine
     disabled_by_reclaim = ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
     if not disabled_by_reclaim:
-        return _scheduled(False, MachineReason.SCHEDULE_DISABLED, "never, while spec.schedule.enabled is false")
+        return _scheduled(False, MachineReason.SCHEDULE_DISABLED, f"never, while {machine.spec.disabled_reason}")
     reclaim = machine.status.reclaim
     detail = f" ({reclaim.reason})" if reclaim is not None and reclaim.reason else ""
     text = f"disabled by a reclaim{detail}. To enable the schedule, run: {reenable_command(machine)}"
@@ -249,8 +243,11 @@ def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str
         # Use the Inactive message, because the Disabled one advises enabling the schedule, which would not end a
         # manual reclaim.
         phase = MachinePhase.INACTIVE
-    if phase in _FIXED_MESSAGES:
-        return _FIXED_MESSAGES[phase]
+    if phase is MachinePhase.TERMINATED:
+        return "the kill switch keeps the machine out of the cluster. To bring it back, set spec.killSwitch to false"
+    if phase is MachinePhase.DISABLED:
+        fields = " and ".join(snapshot.machine.spec.disabled_fields)
+        return f"the schedule is disabled. To enable it, set {fields} to true"
     if phase is MachinePhase.ERROR:
         return snapshot.schedule.blocking_error or machine_text
     if phase is MachinePhase.INACTIVE:

@@ -41,7 +41,7 @@ class ScheduleInput:
         deleting: The ScheduledMachine is being deleted.
         kill_switch: `spec.killSwitch` is true.
         unreadable: The schedule cannot be parsed, so it is unknown whether a window is open.
-        enabled: `spec.schedule.enabled` is true.
+        enabled: Both `spec.enabled` and `spec.schedule.enabled` are true.
         in_window: A window is open, taking exceptions and overrides into account.
         on_demand: An open window only allows others to claim the machine.
         skipped: The machine's claim was deliberately ended during the current window.

@@ -65,7 +65,7 @@ class ClosedDays:
 
 @dataclass(frozen=True, slots=True)
 class Calendar:
-    """A parsed schedule: the open times in one time zone. It ignores `spec.schedule.enabled`.
+    """A parsed schedule: the open times in one time zone. It ignores the `enabled` fields.
 
     Attributes:
         zone: The schedule's time zone.

@@ -6,13 +6,14 @@ The `explain` command and the web UI show the result. There is one explanation f
 
 from __future__ import annotations
 
+import json
 import shlex
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import Severity, sanitize_message
-from homelab_api.fivespot.v1beta1 import MachineCondition
+from homelab_api.fivespot.v1beta1 import MachineCondition, enabled_patch
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import (
     Call,
@@ -54,7 +55,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.meta import Condition, KubeObject
+    from homelab_api.meta import Condition, JsonObject, KubeObject
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
     from homelab_autoscaler.settings import Settings
@@ -437,15 +438,15 @@ def explain_capi_machine(machine: ScheduledMachine, commands: CommandBuilder) ->
 
 
 def _capi_action(machine: ScheduledMachine, commands: CommandBuilder) -> Action:
-    def patch(spec: str) -> str:
-        return commands.kubectl_on("patch", machine, "--type=merge", "-p", f'{{"spec":{spec}}}')
+    def patch(body: JsonObject) -> str:
+        return commands.kubectl_on("patch", machine, "--type=merge", "-p", json.dumps(body, separators=(",", ":")))
 
     if machine.status.phase is None:
         return Action("Check the installation", commands.own("doctor"))
     if machine.spec.kill_switch:
-        return Action("Turn off the kill switch", patch('{"killSwitch":false}'))
+        return Action("Turn off the kill switch", patch({"spec": {"killSwitch": False}}))
     if is_capi_reclaimed(machine):
         return Action("Return the machine when its owner has finished", commands.own("return", f"sm/{machine.name}"))
-    if not machine.spec.schedule.enabled:
-        return Action("Enable the schedule", patch('{"schedule":{"enabled":true}}'))
+    if not machine.spec.is_enabled:
+        return Action("Enable the schedule", patch(enabled_patch(machine.spec.disabled_fields, enabled=True)))
     return Action("Show the schedule. Add --extend or --skip to change it once", commands.own("schedule", machine.name))

@@ -188,8 +188,9 @@ DEFINITIONS: Final = (
         ("sm",),
         (
             PrinterColumn("Phase", ".status.phase", "Phase of the ScheduledMachine."),
+            PrinterColumn("Ready", ".status.ready", "Whether the phase is Active.", type="boolean"),
             PrinterColumn("InSchedule", ".status.inSchedule", "Whether a window is open.", type="boolean"),
-            PrinterColumn("Enabled", ".spec.schedule.enabled", "Whether the schedule is enabled.", type="boolean"),
+            PrinterColumn("Enabled", ".spec.enabled", "Whether spec.enabled is true.", type="boolean"),
             PrinterColumn("Schedule Days", ".spec.schedule.daysOfWeek", "Days of the schedule."),
             PrinterColumn("Schedule Hours", ".spec.schedule.hoursOfDay", "Hours of the schedule."),
             PrinterColumn("KillSwitch", ".spec.killSwitch", "Whether the kill switch is on.", type="boolean"),

@@ -39,6 +39,11 @@ spec:
             description: The machine, its schedule and how it is removed.
             type: object
             properties:
+              enabled:
+                description: If false, the machine is removed gracefully and stays out of the cluster, regardless
+                  of the schedule.
+                type: boolean
+                default: true
               schedule:
                 description: When the machine is in the cluster.
                 type: object
@@ -206,6 +211,32 @@ spec:
                     description: Kind of the object.
                     type: string
                     maxLength: 1024
+                  metadata:
+                    description: Labels and annotations for the object.
+                    type: object
+                    properties:
+                      labels:
+                        description: Labels to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 1024
+                        maxProperties: 256
+                      annotations:
+                        description: Annotations to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 262144
+                        maxProperties: 256
+                      name:
+                        description: Must not be set. The operator names the object.
+                        type: string
+                        maxLength: 316
+                      namespace:
+                        description: Must not be set. The object is created in the namespace of the ScheduledMachine.
+                        type: string
+                        maxLength: 316
                   spec:
                     description: Spec of the object, passed on unchanged.
                     type: object
@@ -226,6 +257,32 @@ spec:
                     description: Kind of the object.
                     type: string
                     maxLength: 1024
+                  metadata:
+                    description: Labels and annotations for the object.
+                    type: object
+                    properties:
+                      labels:
+                        description: Labels to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 1024
+                        maxProperties: 256
+                      annotations:
+                        description: Annotations to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 262144
+                        maxProperties: 256
+                      name:
+                        description: Must not be set. The operator names the object.
+                        type: string
+                        maxLength: 316
+                      namespace:
+                        description: Must not be set. The object is created in the namespace of the ScheduledMachine.
+                        type: string
+                        maxLength: 316
                   spec:
                     description: Spec of the object, passed on unchanged.
                     type: object
@@ -239,19 +296,59 @@ spec:
                 type: object
                 properties:
                   labels:
-                    description: Labels to add to the Machine.
+                    description: Labels to add to the object.
                     type: object
                     additionalProperties:
                       type: string
                       maxLength: 1024
                     maxProperties: 256
                   annotations:
-                    description: Annotations to add to the Machine.
+                    description: Annotations to add to the object.
                     type: object
                     additionalProperties:
                       type: string
                       maxLength: 262144
                     maxProperties: 256
+                nullable: true
+              version:
+                description: Cluster API only. Kubernetes version of new Machines, such as `v1.34.1`. Defaults to
+                  the cluster's version.
+                type: string
+                maxLength: 256
+                minLength: 1
+              kata:
+                description: Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a
+                  condition.
+                type: object
+                properties:
+                  kind:
+                    description: Kind of the source.
+                    type: string
+                    enum:
+                    - ConfigMap
+                    - Secret
+                  name:
+                    description: Name of the source.
+                    type: string
+                    maxLength: 316
+                  namespace:
+                    description: Namespace of the source.
+                    type: string
+                    maxLength: 316
+                    default: 5spot-system
+                  key:
+                    description: Key of the configuration in the source.
+                    type: string
+                    maxLength: 316
+                    default: kata-containers.toml
+                  restartService:
+                    description: The systemd unit that 5-Spot restarts.
+                    type: string
+                    maxLength: 316
+                    default: k0sworker.service
+                required:
+                - kind
+                - name
                 nullable: true
               priority:
                 description: Has no effect. Accepted for compatibility with 5-Spot manifests.
@@ -348,6 +445,10 @@ spec:
                 description: Human-readable explanation of the phase.
                 type: string
                 maxLength: 32768
+              ready:
+                description: Whether the phase is `Active`. The `MachineReady` condition shows whether the node
+                  is ready.
+                type: boolean
               inSchedule:
                 description: Whether a window is open.
                 type: boolean
@@ -663,14 +764,18 @@ spec:
       type: string
       jsonPath: .status.phase
       description: Phase of the ScheduledMachine.
+    - name: Ready
+      type: boolean
+      jsonPath: .status.ready
+      description: Whether the phase is Active.
     - name: InSchedule
       type: boolean
       jsonPath: .status.inSchedule
       description: Whether a window is open.
     - name: Enabled
       type: boolean
-      jsonPath: .spec.schedule.enabled
-      description: Whether the schedule is enabled.
+      jsonPath: .spec.enabled
+      description: Whether spec.enabled is true.
     - name: Schedule Days
       type: string
       jsonPath: .spec.schedule.daysOfWeek
@@ -711,6 +816,11 @@ spec:
             description: The machine, its schedule and how it is removed.
             type: object
             properties:
+              enabled:
+                description: If false, the machine is removed gracefully and stays out of the cluster, regardless
+                  of the schedule.
+                type: boolean
+                default: true
               schedule:
                 description: When the machine is in the cluster.
                 type: object
@@ -878,6 +988,32 @@ spec:
                     description: Kind of the object.
                     type: string
                     maxLength: 1024
+                  metadata:
+                    description: Labels and annotations for the object.
+                    type: object
+                    properties:
+                      labels:
+                        description: Labels to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 1024
+                        maxProperties: 256
+                      annotations:
+                        description: Annotations to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 262144
+                        maxProperties: 256
+                      name:
+                        description: Must not be set. The operator names the object.
+                        type: string
+                        maxLength: 316
+                      namespace:
+                        description: Must not be set. The object is created in the namespace of the ScheduledMachine.
+                        type: string
+                        maxLength: 316
                   spec:
                     description: Spec of the object, passed on unchanged.
                     type: object
@@ -898,6 +1034,32 @@ spec:
                     description: Kind of the object.
                     type: string
                     maxLength: 1024
+                  metadata:
+                    description: Labels and annotations for the object.
+                    type: object
+                    properties:
+                      labels:
+                        description: Labels to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 1024
+                        maxProperties: 256
+                      annotations:
+                        description: Annotations to add to the object.
+                        type: object
+                        additionalProperties:
+                          type: string
+                          maxLength: 262144
+                        maxProperties: 256
+                      name:
+                        description: Must not be set. The operator names the object.
+                        type: string
+                        maxLength: 316
+                      namespace:
+                        description: Must not be set. The object is created in the namespace of the ScheduledMachine.
+                        type: string
+                        maxLength: 316
                   spec:
                     description: Spec of the object, passed on unchanged.
                     type: object
@@ -911,19 +1073,59 @@ spec:
                 type: object
                 properties:
                   labels:
-                    description: Labels to add to the Machine.
+                    description: Labels to add to the object.
                     type: object
                     additionalProperties:
                       type: string
                       maxLength: 1024
                     maxProperties: 256
                   annotations:
-                    description: Annotations to add to the Machine.
+                    description: Annotations to add to the object.
                     type: object
                     additionalProperties:
                       type: string
                       maxLength: 262144
                     maxProperties: 256
+                nullable: true
+              version:
+                description: Cluster API only. Kubernetes version of new Machines, such as `v1.34.1`. Defaults to
+                  the cluster's version.
+                type: string
+                maxLength: 256
+                minLength: 1
+              kata:
+                description: Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a
+                  condition.
+                type: object
+                properties:
+                  kind:
+                    description: Kind of the source.
+                    type: string
+                    enum:
+                    - ConfigMap
+                    - Secret
+                  name:
+                    description: Name of the source.
+                    type: string
+                    maxLength: 316
+                  namespace:
+                    description: Namespace of the source.
+                    type: string
+                    maxLength: 316
+                    default: 5spot-system
+                  key:
+                    description: Key of the configuration in the source.
+                    type: string
+                    maxLength: 316
+                    default: kata-containers.toml
+                  restartService:
+                    description: The systemd unit that 5-Spot restarts.
+                    type: string
+                    maxLength: 316
+                    default: k0sworker.service
+                required:
+                - kind
+                - name
                 nullable: true
               priority:
                 description: Has no effect. Accepted for compatibility with 5-Spot manifests.
@@ -1020,6 +1222,10 @@ spec:
                 description: Human-readable explanation of the phase.
                 type: string
                 maxLength: 32768
+              ready:
+                description: Whether the phase is `Active`. The `MachineReady` condition shows whether the node
+                  is ready.
+                type: boolean
               inSchedule:
                 description: Whether a window is open.
                 type: boolean
@@ -1335,14 +1541,18 @@ spec:
       type: string
       jsonPath: .status.phase
       description: Phase of the ScheduledMachine.
+    - name: Ready
+      type: boolean
+      jsonPath: .status.ready
+      description: Whether the phase is Active.
     - name: InSchedule
       type: boolean
       jsonPath: .status.inSchedule
       description: Whether a window is open.
     - name: Enabled
       type: boolean
-      jsonPath: .spec.schedule.enabled
-      description: Whether the schedule is enabled.
+      jsonPath: .spec.enabled
+      description: Whether spec.enabled is true.
     - name: Schedule Days
       type: string
       jsonPath: .spec.schedule.daysOfWeek

@@ -127,7 +127,7 @@ def _schedule_json(machine: ScheduledMachine, calendar: Calendar, shown_time: da
         "name": machine.name,
         "namespace": machine.namespace,
         "timeZone": str(calendar.zone),
-        "enabled": machine.spec.schedule.enabled,
+        "enabled": machine.spec.is_enabled,
         "killSwitch": machine.spec.kill_switch,
         "open": is_window_open(calendar, shown_time, manual_override),
         "nextChange": format_time(change.at) if change else None,
@@ -156,8 +156,8 @@ def _print_schedule(
         console.print(f"Kept closed by an exception{reason_suffix}.")
     if machine.spec.kill_switch:
         console.print("The machine stays out of the cluster, because spec.killSwitch is true.")
-    elif not machine.spec.schedule.enabled:
-        console.print("The machine stays out of the cluster, because spec.schedule.enabled is false.")
+    elif not machine.spec.is_enabled:
+        console.print(f"The machine stays out of the cluster, because {machine.spec.disabled_reason}.")
 
 
 def _find_scheduled_machine(cluster: Cluster, name: str) -> ScheduledMachine:
@@ -231,9 +231,10 @@ def _apply_override(
     for _ in range(_MAX_PATCH_ATTEMPTS):
         annotations = machine.metadata.annotations
         new_override = compute_override(_require_calendar(machine), now, parse_override(annotations))
-        if new_override is not None and not machine.spec.schedule.enabled:
+        if new_override is not None and not machine.spec.is_enabled:
+            fields = " and ".join(machine.spec.disabled_fields)
             raise CommandError(
-                f'cannot override schedule "{machine.name}", because it is disabled. Set spec.schedule.enabled to true.'
+                f'cannot override schedule "{machine.name}", because it is disabled. Set {fields} to true.'
             )
         if new_override is None and ANNOTATION_OVERRIDE not in annotations:
             return machine
@@ -301,5 +302,5 @@ def skip_window(calendar: Calendar, now: datetime, current: ScheduleOverride | N
         window_start = change.at
     change = next_change(calendar, window_start, current)
     if change is None:
-        raise CommandError("cannot skip a window that never closes. Set spec.schedule.enabled to false instead.")
+        raise CommandError("cannot skip a window that never closes. Set spec.enabled to false instead.")
     return ScheduleOverride(to_utc_second(change.at), open=False)

@@ -1,6 +1,6 @@
 """5spot.finos.org/v1beta1: the ScheduledMachine kind with its enums, labels and annotations."""
 
-from homelab_api.fivespot.v1beta1.enums import MachineCondition, MachinePhase, MachineReason, Mode
+from homelab_api.fivespot.v1beta1.enums import EnabledField, MachineCondition, MachinePhase, MachineReason, Mode
 from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ANNOTATION_ABANDON,
     ANNOTATION_APPLIED_TAINTS,
@@ -15,6 +15,7 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     MAX_ENTRIES,
     SCHEDULE_PROVIDER_GROUP,
     ClaimRef,
+    EmbeddedMetadata,
     EmbeddedObject,
     MachineTemplate,
     NodeTaint,
@@ -27,6 +28,7 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ScheduleException,
     SpotScheduleStatus,
     TimeWindow,
+    enabled_patch,
 )
 
 __all__ = [
@@ -43,7 +45,9 @@ __all__ = [
     "MAX_ENTRIES",
     "SCHEDULE_PROVIDER_GROUP",
     "ClaimRef",
+    "EmbeddedMetadata",
     "EmbeddedObject",
+    "EnabledField",
     "MachineCondition",
     "MachinePhase",
     "MachineReason",
@@ -59,4 +63,5 @@ __all__ = [
     "ScheduledMachineStatus",
     "SpotScheduleStatus",
     "TimeWindow",
+    "enabled_patch",
 ]

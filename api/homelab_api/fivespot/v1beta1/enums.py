@@ -40,6 +40,13 @@ class Mode(StrEnum):
     """The window only allows the autoscaler and users to claim the machine."""
 
 
+class EnabledField(StrEnum):
+    """The path of a field that disables a ScheduledMachine while it is false."""
+
+    SPEC = "spec.enabled"
+    SCHEDULE = "spec.schedule.enabled"
+
+
 class MachineCondition(ConditionType):
     """Condition types of a ScheduledMachine."""
 

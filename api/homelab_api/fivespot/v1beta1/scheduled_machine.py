@@ -1,17 +1,17 @@
 """ScheduledMachine: a machine that joins the cluster when its schedule window opens and leaves when it closes.
 
-The kind comes from finos/5-spot. Its fields keep their names, types and defaults, so existing manifests apply
-unchanged. The schema only adds size limits. The webhook and the controller do the remaining validation, and an
-invalid object can always be disabled, deleted and finalized. See docs/design/schedules.md.
+The kind comes from finos/5-spot, and its fields keep their names, types and defaults. The schema adds size limits. The
+webhook and the controller do the remaining validation, and an invalid object can always be disabled, deleted and
+finalized. See docs/design/schedules.md, and docs/guides/migrate-from-5-spot.md for the differences.
 """
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar, Final, TypeAlias
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final, TypeAlias
 
 from pydantic import Field
 
-from homelab_api.fivespot.v1beta1.enums import MachinePhase, Mode
+from homelab_api.fivespot.v1beta1.enums import EnabledField, MachinePhase, Mode
 from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import (
@@ -27,6 +27,9 @@ from homelab_api.schema import (
 )
 from homelab_api.v2alpha1.enums import Call
 from homelab_api.v2alpha1.nodeclaim import SlotRef
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
 
 GROUP: Final = "5spot.finos.org"
 """API group of ScheduledMachine. Also the prefix of its labels, annotations and finalizer."""
@@ -145,6 +148,27 @@ class Schedule(KubeModel):
         return bool(self.api_version or self.kind or self.name)
 
 
+class MachineTemplate(KubeModel):
+    """Additional metadata for an object that is created for the machine."""
+
+    labels: Annotated[dict[str, str], Bounds(max_properties=MAX_ENTRIES)] = Field(default_factory=dict)
+    """Labels to add to the object."""
+    annotations: Annotated[dict[str, _AnnotationValue], Bounds(max_properties=MAX_ENTRIES)] = Field(
+        default_factory=dict
+    )
+    """Annotations to add to the object."""
+
+
+class EmbeddedMetadata(MachineTemplate):
+    """Additional metadata for a Cluster API provider object."""
+
+    # These two fields exist so that they are rejected with an explanation instead of being silently dropped.
+    name: ShortString = ""
+    """Must not be set. The operator names the object."""
+    namespace: ShortString = ""
+    """Must not be set. The object is created in the namespace of the ScheduledMachine."""
+
+
 class EmbeddedObject(KubeModel):
     """Template for a Cluster API provider object."""
 
@@ -152,19 +176,25 @@ class EmbeddedObject(KubeModel):
     """API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`."""
     kind: str
     """Kind of the object."""
+    metadata: EmbeddedMetadata | None = None
+    """Labels and annotations for the object."""
     spec: Annotated[JsonObject, AnyObject()]
     """Spec of the object, passed on unchanged."""
 
 
-class MachineTemplate(KubeModel):
-    """Additional metadata for the Cluster API Machine."""
+class KataConfig(KubeModel):
+    """The source of a containerd configuration for Kata Containers, which 5-Spot copies to the node."""
 
-    labels: Annotated[dict[str, str], Bounds(max_properties=MAX_ENTRIES)] = Field(default_factory=dict)
-    """Labels to add to the Machine."""
-    annotations: Annotated[dict[str, _AnnotationValue], Bounds(max_properties=MAX_ENTRIES)] = Field(
-        default_factory=dict
-    )
-    """Annotations to add to the Machine."""
+    kind: Annotated[str, OneOf(("ConfigMap", "Secret"))]
+    """Kind of the source."""
+    name: ShortString
+    """Name of the source."""
+    namespace: ShortString = "5spot-system"
+    """Namespace of the source."""
+    key: ShortString = "kata-containers.toml"
+    """Key of the configuration in the source."""
+    restart_service: ShortString = "k0sworker.service"
+    """The systemd unit that 5-Spot restarts."""
 
 
 class NodeTaint(KubeModel):
@@ -205,6 +235,8 @@ class ScheduledMachineSpec(Spec):
 
     rules: ClassVar[tuple[CelRule, ...]] = (_SLOT_OR_CLUSTER, _SLOT_EXCLUDES_CLUSTER_API, _SLOT_IS_IMMUTABLE)
 
+    enabled: bool = True
+    """If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule."""
     schedule: Schedule
     """When the machine is in the cluster."""
     slot_ref: SlotRef | None = None
@@ -219,6 +251,10 @@ class ScheduledMachineSpec(Spec):
     """The Cluster API infrastructure object to create for the machine."""
     machine_template: Annotated[MachineTemplate | None, Nullable()] = None
     """Labels and annotations for the Cluster API Machine."""
+    version: Annotated[str | None, Bounds(min_length=1, max_length=256)] = None
+    """Cluster API only. Kubernetes version of new Machines, such as `v1.34.1`. Defaults to the cluster's version."""
+    kata: Annotated[KataConfig | None, Nullable()] = None
+    """Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a condition."""
     priority: Annotated[int, Bounds(minimum=0, maximum=255)] = 50
     """Has no effect. Accepted for compatibility with 5-Spot manifests."""
     graceful_shutdown_timeout: str = "5m"
@@ -233,6 +269,30 @@ class ScheduledMachineSpec(Spec):
     """Programs that trigger a reclaim when they start on the machine. Requires the reclaim agent."""
     node_taints: NodeTaints | None = None
     """Cluster API only. Taints to apply to the machine's node."""
+
+    @property
+    def disabled_fields(self) -> list[EnabledField]:
+        """The fields that are false and therefore disable the ScheduledMachine."""
+        values = {EnabledField.SPEC: self.enabled, EnabledField.SCHEDULE: self.schedule.enabled}
+        return [field for field, value in values.items() if not value]
+
+    @property
+    def is_enabled(self) -> bool:
+        """Whether both `spec.enabled` and `spec.schedule.enabled` are true."""
+        return not self.disabled_fields
+
+    @property
+    def disabled_reason(self) -> str:
+        """A phrase such as "spec.enabled is false", or "" if the ScheduledMachine is enabled."""
+        return " and ".join(f"{field} is false" for field in self.disabled_fields)
+
+
+def enabled_patch(fields: Collection[EnabledField], *, enabled: bool) -> JsonObject:
+    """Return the merge patch of a ScheduledMachine that sets the given fields."""
+    spec: JsonObject = {"enabled": enabled} if EnabledField.SPEC in fields else {}
+    if EnabledField.SCHEDULE in fields:
+        spec["schedule"] = {"enabled": enabled}
+    return {"spec": spec}
 
 
 class ObjectRef(KubeModel):
@@ -308,6 +368,8 @@ class ScheduledMachineStatus(KubeModel):
     """Current phase."""
     message: Annotated[str, Bounds(max_length=32768)] = ""
     """Human-readable explanation of the phase."""
+    ready: bool = False
+    """Whether the phase is `Active`. The `MachineReady` condition shows whether the node is ready."""
     in_schedule: bool = False
     """Whether a window is open."""
     next_activation: Time | None = None

@@ -6286,12 +6286,16 @@ spec:
           jsonPath: '.status.phase'
           name: Phase
           type: string
+        - description: 'Whether the phase is Active.'
+          jsonPath: '.status.ready'
+          name: Ready
+          type: boolean
         - description: 'Whether a window is open.'
           jsonPath: '.status.inSchedule'
           name: InSchedule
           type: boolean
-        - description: 'Whether the schedule is enabled.'
-          jsonPath: '.spec.schedule.enabled'
+        - description: 'Whether spec.enabled is true.'
+          jsonPath: '.spec.enabled'
           name: Enabled
           type: boolean
         - description: 'Days of the schedule.'
@@ -6341,6 +6345,32 @@ spec:
                       description: 'Kind of the object.'
                       maxLength: 1024
                       type: string
+                    metadata:
+                      description: 'Labels and annotations for the object.'
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            maxLength: 262144
+                            type: string
+                          description: 'Annotations to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        labels:
+                          additionalProperties:
+                            maxLength: 1024
+                            type: string
+                          description: 'Labels to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        name:
+                          description: 'Must not be set. The operator names the object.'
+                          maxLength: 316
+                          type: string
+                        namespace:
+                          description: 'Must not be set. The object is created in the namespace of the ScheduledMachine.'
+                          maxLength: 316
+                          type: string
+                      type: object
                     spec:
                       description: 'Spec of the object, passed on unchanged.'
                       type: object
@@ -6355,6 +6385,10 @@ spec:
                   maxLength: 63
                   minLength: 1
                   type: string
+                enabled:
+                  default: true
+                  description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.'
+                  type: boolean
                 gracefulShutdownTimeout:
                   default: '5m'
                   description: 'Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts.'
@@ -6371,6 +6405,32 @@ spec:
                       description: 'Kind of the object.'
                       maxLength: 1024
                       type: string
+                    metadata:
+                      description: 'Labels and annotations for the object.'
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            maxLength: 262144
+                            type: string
+                          description: 'Annotations to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        labels:
+                          additionalProperties:
+                            maxLength: 1024
+                            type: string
+                          description: 'Labels to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        name:
+                          description: 'Must not be set. The operator names the object.'
+                          maxLength: 316
+                          type: string
+                        namespace:
+                          description: 'Must not be set. The object is created in the namespace of the ScheduledMachine.'
+                          maxLength: 316
+                          type: string
+                      type: object
                     spec:
                       description: 'Spec of the object, passed on unchanged.'
                       type: object
@@ -6379,6 +6439,39 @@ spec:
                     - apiVersion
                     - kind
                     - spec
+                  type: object
+                kata:
+                  description: 'Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a condition.'
+                  nullable: true
+                  properties:
+                    key:
+                      default: kata-containers.toml
+                      description: 'Key of the configuration in the source.'
+                      maxLength: 316
+                      type: string
+                    kind:
+                      description: 'Kind of the source.'
+                      enum:
+                        - ConfigMap
+                        - Secret
+                      type: string
+                    name:
+                      description: 'Name of the source.'
+                      maxLength: 316
+                      type: string
+                    namespace:
+                      default: '5spot-system'
+                      description: 'Namespace of the source.'
+                      maxLength: 316
+                      type: string
+                    restartService:
+                      default: k0sworker.service
+                      description: 'The systemd unit that 5-Spot restarts.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - kind
+                    - name
                   type: object
                 killIfCommands:
                   description: 'Programs that trigger a reclaim when they start on the machine. Requires the reclaim agent.'
@@ -6401,14 +6494,14 @@ spec:
                       additionalProperties:
                         maxLength: 262144
                         type: string
-                      description: 'Annotations to add to the Machine.'
+                      description: 'Annotations to add to the object.'
                       maxProperties: 256
                       type: object
                     labels:
                       additionalProperties:
                         maxLength: 1024
                         type: string
-                      description: 'Labels to add to the Machine.'
+                      description: 'Labels to add to the object.'
                       maxProperties: 256
                       type: object
                   type: object
@@ -6585,6 +6678,11 @@ spec:
                   required:
                     - name
                   type: object
+                version:
+                  description: 'Cluster API only. Kubernetes version of new Machines, such as `v1.34.1`. Defaults to the cluster''s version.'
+                  maxLength: 256
+                  minLength: 1
+                  type: string
               required:
                 - schedule
               type: object
@@ -6842,6 +6940,9 @@ spec:
                   description: 'Provider ID of the machine.'
                   maxLength: 1024
                   type: string
+                ready:
+                  description: 'Whether the phase is `Active`. The `MachineReady` condition shows whether the node is ready.'
+                  type: boolean
                 reclaim:
                   description: 'The most recent emergency reclaim.'
                   properties:
@@ -6933,12 +7034,16 @@ spec:
           jsonPath: '.status.phase'
           name: Phase
           type: string
+        - description: 'Whether the phase is Active.'
+          jsonPath: '.status.ready'
+          name: Ready
+          type: boolean
         - description: 'Whether a window is open.'
           jsonPath: '.status.inSchedule'
           name: InSchedule
           type: boolean
-        - description: 'Whether the schedule is enabled.'
-          jsonPath: '.spec.schedule.enabled'
+        - description: 'Whether spec.enabled is true.'
+          jsonPath: '.spec.enabled'
           name: Enabled
           type: boolean
         - description: 'Days of the schedule.'
@@ -6988,6 +7093,32 @@ spec:
                       description: 'Kind of the object.'
                       maxLength: 1024
                       type: string
+                    metadata:
+                      description: 'Labels and annotations for the object.'
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            maxLength: 262144
+                            type: string
+                          description: 'Annotations to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        labels:
+                          additionalProperties:
+                            maxLength: 1024
+                            type: string
+                          description: 'Labels to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        name:
+                          description: 'Must not be set. The operator names the object.'
+                          maxLength: 316
+                          type: string
+                        namespace:
+                          description: 'Must not be set. The object is created in the namespace of the ScheduledMachine.'
+                          maxLength: 316
+                          type: string
+                      type: object
                     spec:
                       description: 'Spec of the object, passed on unchanged.'
                       type: object
@@ -7002,6 +7133,10 @@ spec:
                   maxLength: 63
                   minLength: 1
                   type: string
+                enabled:
+                  default: true
+                  description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.'
+                  type: boolean
                 gracefulShutdownTimeout:
                   default: '5m'
                   description: 'Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts.'
@@ -7018,6 +7153,32 @@ spec:
                       description: 'Kind of the object.'
                       maxLength: 1024
                       type: string
+                    metadata:
+                      description: 'Labels and annotations for the object.'
+                      properties:
+                        annotations:
+                          additionalProperties:
+                            maxLength: 262144
+                            type: string
+                          description: 'Annotations to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        labels:
+                          additionalProperties:
+                            maxLength: 1024
+                            type: string
+                          description: 'Labels to add to the object.'
+                          maxProperties: 256
+                          type: object
+                        name:
+                          description: 'Must not be set. The operator names the object.'
+                          maxLength: 316
+                          type: string
+                        namespace:
+                          description: 'Must not be set. The object is created in the namespace of the ScheduledMachine.'
+                          maxLength: 316
+                          type: string
+                      type: object
                     spec:
                       description: 'Spec of the object, passed on unchanged.'
                       type: object
@@ -7026,6 +7187,39 @@ spec:
                     - apiVersion
                     - kind
                     - spec
+                  type: object
+                kata:
+                  description: 'Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a condition.'
+                  nullable: true
+                  properties:
+                    key:
+                      default: kata-containers.toml
+                      description: 'Key of the configuration in the source.'
+                      maxLength: 316
+                      type: string
+                    kind:
+                      description: 'Kind of the source.'
+                      enum:
+                        - ConfigMap
+                        - Secret
+                      type: string
+                    name:
+                      description: 'Name of the source.'
+                      maxLength: 316
+                      type: string
+                    namespace:
+                      default: '5spot-system'
+                      description: 'Namespace of the source.'
+                      maxLength: 316
+                      type: string
+                    restartService:
+                      default: k0sworker.service
+                      description: 'The systemd unit that 5-Spot restarts.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - kind
+                    - name
                   type: object
                 killIfCommands:
                   description: 'Programs that trigger a reclaim when they start on the machine. Requires the reclaim agent.'
@@ -7048,14 +7242,14 @@ spec:
                       additionalProperties:
                         maxLength: 262144
                         type: string
-                      description: 'Annotations to add to the Machine.'
+                      description: 'Annotations to add to the object.'
                       maxProperties: 256
                       type: object
                     labels:
                       additionalProperties:
                         maxLength: 1024
                         type: string
-                      description: 'Labels to add to the Machine.'
+                      description: 'Labels to add to the object.'
                       maxProperties: 256
                       type: object
                   type: object
@@ -7232,6 +7426,11 @@ spec:
                   required:
                     - name
                   type: object
+                version:
+                  description: 'Cluster API only. Kubernetes version of new Machines, such as `v1.34.1`. Defaults to the cluster''s version.'
+                  maxLength: 256
+                  minLength: 1
+                  type: string
               required:
                 - schedule
               type: object
@@ -7489,6 +7688,9 @@ spec:
                   description: 'Provider ID of the machine.'
                   maxLength: 1024
                   type: string
+                ready:
+                  description: 'Whether the phase is `Active`. The `MachineReady` condition shows whether the node is ready.'
+                  type: boolean
                 reclaim:
                   description: 'The most recent emergency reclaim.'
                   properties:
