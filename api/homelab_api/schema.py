@@ -225,6 +225,11 @@ Rate: TypeAlias = Annotated[
     Bounds(min_length=1, max_length=16),
     _pattern_rule("^[0-9]+([.][0-9]+)?$", "a rate", 'use a quoted decimal number, such as "0.012"'),
 ]
+Decimal: TypeAlias = Annotated[
+    str,
+    Bounds(min_length=1, max_length=32),
+    _pattern_rule("^-?[0-9]+([.][0-9]+)?$", "a number", 'use a quoted decimal number, such as "0.15" or "-20"'),
+]
 Currency: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=16),
@@ -249,6 +254,15 @@ POSITIVE_DURATION: Final = CelRule(
     "must be greater than zero: omit the field to use the default",
     "'\"' + string(self) + '\" must be greater than zero: omit the field to use the default'",
 )
+
+
+def min_duration(limit: str) -> CelRule:
+    """Return a rule that requires a duration of at least `limit`, for example `1s`."""
+    return CelRule(
+        f"type(self) != string || !{_IS_DURATION} || duration(self.replace('µ', 'u')) >= duration('{limit}')",
+        f"too short: use at least {limit}",
+        f"'\"' + string(self) + '\" is too short: use at least {limit}'",
+    )
 
 
 def max_duration(limit: str = "87600h") -> CelRule:

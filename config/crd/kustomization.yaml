@@ -6,3 +6,5 @@ resources:
   - bases/infra.homecluster.dev_nodeclaims.yaml
   - bases/infra.homecluster.dev_nodereclaims.yaml
   - bases/infra.homecluster.dev_nodes.yaml
+  - bases/spotschedules.5spot.finos.org_prometheusspotschedules.yaml
+  - bases/spotschedules.5spot.finos.org_timebasedspotschedules.yaml

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.crd import DEFINITIONS, model_description, nested_models, object_schema
 from homelab_api.fivespot.v1beta1 import MachinePhase, Mode, scheduled_machine
+from homelab_api.spotschedules.v1alpha1 import Direction
 from homelab_api.v2alpha1 import (
     Call,
     ClaimPhase,
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from homelab_api.crd import Definition
     from homelab_api.meta import JsonObject, KubeModel
 
-ENUMS = (ClaimPhase, SlotPhase, Call, GroupHealth, ReclaimPhase, ReclaimSource, MachinePhase, Mode)
+ENUMS = (ClaimPhase, SlotPhase, Call, GroupHealth, ReclaimPhase, ReclaimSource, MachinePhase, Mode, Direction)
 """The enums whose values this page explains."""
 ENUM_LINKS: dict[type[StrEnum], str] = {
     **{enum_type: f"#{enum_type.__name__.lower()}" for enum_type in ENUMS},

@@ -9,6 +9,7 @@ from homelab_api import names
 from homelab_api.crd.openapi import model_description, object_schema
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.revision import SCHEMA_REVISION
+from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 
 if TYPE_CHECKING:
@@ -106,6 +107,8 @@ class Definition:
 
 
 _AGE: Final = PrinterColumn("Age", ".metadata.creationTimestamp", "Time since the object was created.", type="date")
+_ACTIVE: Final = PrinterColumn("Active", ".status.active", "Whether its machines should be on.", type="boolean")
+_ENABLED: Final = PrinterColumn("Enabled", ".spec.enabled", "Whether the schedule provider is enabled.", type="boolean")
 
 DEFINITIONS: Final = (
     Definition(
@@ -198,6 +201,30 @@ DEFINITIONS: Final = (
             _AGE,
         ),
         older_versions=("v1alpha1",),
+    ),
+    Definition(
+        TimeBasedSpotSchedule,
+        ("tbss",),
+        (
+            _ACTIVE,
+            _ENABLED,
+            PrinterColumn("Timezone", ".spec.timezone", "Time zone of the windows."),
+            PrinterColumn("NextTransition", ".status.nextTransitionTime", "When a window opens or closes next."),
+            _AGE,
+        ),
+    ),
+    Definition(
+        PrometheusSpotSchedule,
+        ("pss",),
+        (
+            _ACTIVE,
+            _ENABLED,
+            PrinterColumn("Value", ".status.value", "A recent value of the query."),
+            PrinterColumn("When", ".spec.activeWhen", "The side of the threshold on which it is active."),
+            PrinterColumn("Threshold", ".spec.threshold", "The value to compare with."),
+            PrinterColumn("Reason", '.status.conditions[?(@.type=="Ready")].reason', "Reason of the Ready condition."),
+            _AGE,
+        ),
     ),
 )
 

@@ -11,11 +11,17 @@ import yaml
 from homelab_api.crd import DEFINITIONS, SchemaError, definitions, object_schema
 from homelab_api.fivespot.v1beta1 import MachineCondition, ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel
+from homelab_api.spotschedules.v1alpha1 import READY, PrometheusSpotSchedule
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, SlotCondition
 
 ROOT = Path(__file__).resolve().parents[3]
 CONDITION = re.compile(r'\.status\.conditions\[\?\(@\.type=="(?P<kind>\w+)"\)\]\.(?P<field>\w+)')
-CONDITIONS = {Group: GroupCondition, Node: SlotCondition, ScheduledMachine: MachineCondition}
+CONDITIONS = {
+    PrometheusSpotSchedule: [READY],
+    Group: GroupCondition,
+    Node: SlotCondition,
+    ScheduledMachine: MachineCondition,
+}
 NULLABLE_FIELDS = {
     f"ScheduledMachine.{path}"
     for path in ("spec.machineTemplate", "spec.nodeTaints[].value", "status.appliedNodeTaints[].value")
@@ -173,6 +179,7 @@ def test_every_cel_rule_has_single_line_message():
         ("NodeClaim", "Slot Phase Attempt Reason Deadline Deleted Expires Age", "Source Node Job Message"),
         ("Group", "Slots On Off Target Health Frozen Last-Action Age", ""),
         ("NodeReclaim", "Phase Source Reason Age", ""),
+        ("TimeBasedSpotSchedule", "Active Enabled Timezone NextTransition Age", ""),
         ("ScheduledMachine", "Phase InSchedule Enabled Schedule_Days Schedule_Hours KillSwitch Next Age", ""),
     ],
 )

@@ -10,6 +10,7 @@ from homelab_api import names, v2alpha1
 from homelab_api.crd import DEFINITIONS, field_descriptions
 from homelab_api.fivespot import v1beta1
 from homelab_api.meta import KubeObject
+from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.phase import RULES
@@ -64,7 +65,7 @@ def test_decision_table_page_lists_every_rule(generator):
 @pytest.mark.requirement("CHANGE-6")
 def test_api_reference_lists_every_field_of_every_kind(generator):
     page = generator.api_page()
-    types = [*vars(v2alpha1).values(), *vars(v1beta1).values()]
+    types = [*vars(v2alpha1).values(), *vars(v1beta1).values(), *spotschedules.KINDS]
     kinds = {kind for kind in types if isinstance(kind, type) and issubclass(kind, KubeObject)}
     assert {definition.model for definition in DEFINITIONS} == kinds
     for kind in kinds:

@@ -6263,6 +6263,266 @@ metadata:
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
+  name: prometheusspotschedules.spotschedules.5spot.finos.org
+  labels:
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  group: spotschedules.5spot.finos.org
+  names:
+    categories:
+      - homelab
+    kind: PrometheusSpotSchedule
+    listKind: PrometheusSpotScheduleList
+    plural: prometheusspotschedules
+    shortNames:
+      - pss
+    singular: prometheusspotschedule
+  scope: Namespaced
+  versions:
+    - additionalPrinterColumns:
+        - description: 'Whether its machines should be on.'
+          jsonPath: '.status.active'
+          name: Active
+          type: boolean
+        - description: 'Whether the schedule provider is enabled.'
+          jsonPath: '.spec.enabled'
+          name: Enabled
+          type: boolean
+        - description: 'A recent value of the query.'
+          jsonPath: '.status.value'
+          name: Value
+          type: string
+        - description: 'The side of the threshold on which it is active.'
+          jsonPath: '.spec.activeWhen'
+          name: When
+          type: string
+        - description: 'The value to compare with.'
+          jsonPath: '.spec.threshold'
+          name: Threshold
+          type: string
+        - description: 'Reason of the Ready condition.'
+          jsonPath: '.status.conditions[?(@.type=="Ready")].reason'
+          name: Reason
+          type: string
+        - description: 'Time since the object was created.'
+          jsonPath: '.metadata.creationTimestamp'
+          name: Age
+          type: date
+      name: v1alpha1
+      schema:
+        openAPIV3Schema:
+          description: 'A schedule provider that is active while the value of a Prometheus query is above or below a threshold.'
+          properties:
+            apiVersion:
+              description: '`spotschedules.5spot.finos.org/v1alpha1`.'
+              type: string
+            kind:
+              description: '`PrometheusSpotSchedule`.'
+              type: string
+            metadata:
+              type: object
+            spec:
+              description: 'The query and its threshold.'
+              properties:
+                activeWhen:
+                  description: 'The side of the threshold on which the schedule provider is active.'
+                  enum:
+                    - Above
+                    - Below
+                  type: string
+                enabled:
+                  default: true
+                  description: 'If false, `status.active` is false, so the machines that follow this schedule provider are removed.'
+                  type: boolean
+                hysteresis:
+                  default: '0'
+                  description: 'Once active, stay active until the value is this far on the other side of the threshold.'
+                  maxLength: 32
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                    - message: 'not a number: use a quoted decimal number, such as "0.15" or "-20"'
+                      messageExpression: '''"'' + self + ''" is not a number: use a quoted decimal number, such as "0.15" or "-20"'''
+                      rule: 'self.matches(''^-?[0-9]+([.][0-9]+)?$'')'
+                    - message: 'must not be negative: remove the minus sign'
+                      messageExpression: '''"'' + self + ''" must not be negative: remove the minus sign'''
+                      rule: '!self.startsWith(''-'')'
+                interval:
+                  default: '1m0s'
+                  description: 'Time between two queries.'
+                  maxLength: 32
+                  x-kubernetes-int-or-string: true
+                  x-kubernetes-validations:
+                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                    - message: 'too short: use at least 1s'
+                      messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
+                    - message: 'too long: use at most 24h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                maxAge:
+                  default: '5m0s'
+                  description: 'Older data is stale, which makes the schedule provider not ready.'
+                  maxLength: 32
+                  x-kubernetes-int-or-string: true
+                  x-kubernetes-validations:
+                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                    - message: 'too short: use at least 1s'
+                      messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
+                    - message: 'too long: use at most 168h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 168h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                minOffTime:
+                  default: '0s'
+                  description: 'After being active, stay inactive for at least this long.'
+                  maxLength: 32
+                  x-kubernetes-int-or-string: true
+                  x-kubernetes-validations:
+                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                    - message: 'too long: use at most 168h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 168h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                minOnTime:
+                  default: '0s'
+                  description: 'Stay active for at least this long.'
+                  maxLength: 32
+                  x-kubernetes-int-or-string: true
+                  x-kubernetes-validations:
+                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                    - message: 'too long: use at most 168h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 168h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                query:
+                  description: 'PromQL query that returns one series or a scalar.'
+                  maxLength: 4096
+                  minLength: 1
+                  type: string
+                server:
+                  default: default
+                  description: 'Name of the Prometheus server, from the Helm value `prometheusSchedules.servers`.'
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                    - message: 'not a valid name: use lower-case letters, digits and dashes, with a letter or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, with a letter or digit at each end'''
+                      rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
+                threshold:
+                  description: 'The value to compare with, for example `"0.15"`.'
+                  maxLength: 32
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                    - message: 'not a number: use a quoted decimal number, such as "0.15" or "-20"'
+                      messageExpression: '''"'' + self + ''" is not a number: use a quoted decimal number, such as "0.15" or "-20"'''
+                      rule: 'self.matches(''^-?[0-9]+([.][0-9]+)?$'')'
+                timestampQuery:
+                  description: 'PromQL query that returns when the data was measured, in Unix seconds. Defaults to `timestamp(<query>)`.'
+                  maxLength: 4096
+                  type: string
+              required:
+                - query
+                - activeWhen
+                - threshold
+              type: object
+            status:
+              default:
+                observedGeneration: -1
+              description: 'The result of the query.'
+              properties:
+                active:
+                  description: 'Whether the machines that follow this schedule provider should be in the cluster.'
+                  type: boolean
+                conditions:
+                  description: 'The `Ready` condition. Unless it is True, ScheduledMachines keep their last known answer.'
+                  items:
+                    properties:
+                      lastTransitionTime:
+                        description: 'When `status` last changed.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      message:
+                        description: 'Human-readable details.'
+                        maxLength: 32768
+                        type: string
+                      observedGeneration:
+                        description: 'Generation of the spec that the condition describes.'
+                        format: int64
+                        type: integer
+                      reason:
+                        description: 'Machine-readable reason in CamelCase.'
+                        maxLength: 1024
+                        type: string
+                      status:
+                        description: 'True, False or Unknown.'
+                        enum:
+                          - 'True'
+                          - 'False'
+                          - Unknown
+                        type: string
+                      type:
+                        description: 'Type of the condition.'
+                        maxLength: 316
+                        minLength: 1
+                        type: string
+                    required:
+                      - type
+                      - status
+                    type: object
+                  maxItems: 32
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - type
+                  x-kubernetes-list-type: map
+                lastTransitionTime:
+                  description: 'When `active` last changed.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                observedGeneration:
+                  description: 'Generation of the spec that this status describes.'
+                  format: int64
+                  type: integer
+                validUntil:
+                  description: 'After this time, ScheduledMachines wait for a new result, for example when the operator has been down.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                value:
+                  description: 'The query''s value when this status was written. A new value alone is only written every five minutes.'
+                  maxLength: 32
+                  type: string
+              type: object
+          required:
+            - spec
+          type: object
+      served: true
+      storage: true
+      subresources:
+        status: {}
+{{- end }}
+{{- if .Values.crds.enabled }}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    homelab-autoscaler.dev/schema: '6'
+    {{- if .Values.crds.keep }}
+    helm.sh/resource-policy: keep
+    {{- end }}
   name: scheduledmachines.5spot.finos.org
   labels:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
@@ -7775,6 +8035,253 @@ spec:
           type: object
       served: true
       storage: false
+      subresources:
+        status: {}
+{{- end }}
+{{- if .Values.crds.enabled }}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    homelab-autoscaler.dev/schema: '6'
+    {{- if .Values.crds.keep }}
+    helm.sh/resource-policy: keep
+    {{- end }}
+  name: timebasedspotschedules.spotschedules.5spot.finos.org
+  labels:
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  group: spotschedules.5spot.finos.org
+  names:
+    categories:
+      - homelab
+    kind: TimeBasedSpotSchedule
+    listKind: TimeBasedSpotScheduleList
+    plural: timebasedspotschedules
+    shortNames:
+      - tbss
+    singular: timebasedspotschedule
+  scope: Namespaced
+  versions:
+    - additionalPrinterColumns:
+        - description: 'Whether its machines should be on.'
+          jsonPath: '.status.active'
+          name: Active
+          type: boolean
+        - description: 'Whether the schedule provider is enabled.'
+          jsonPath: '.spec.enabled'
+          name: Enabled
+          type: boolean
+        - description: 'Time zone of the windows.'
+          jsonPath: '.spec.timezone'
+          name: Timezone
+          type: string
+        - description: 'When a window opens or closes next.'
+          jsonPath: '.status.nextTransitionTime'
+          name: NextTransition
+          type: string
+        - description: 'Time since the object was created.'
+          jsonPath: '.metadata.creationTimestamp'
+          name: Age
+          type: date
+      name: v1alpha1
+      schema:
+        openAPIV3Schema:
+          description: 'A schedule provider that is active during time windows. Many ScheduledMachines can share it.'
+          properties:
+            apiVersion:
+              description: '`spotschedules.5spot.finos.org/v1alpha1`.'
+              type: string
+            kind:
+              description: '`TimeBasedSpotSchedule`.'
+              type: string
+            metadata:
+              type: object
+            spec:
+              description: 'The time windows.'
+              properties:
+                apiVersion:
+                  description: 'API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.'
+                  maxLength: 253
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                    - message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'
+                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+                      rule: 'self.matches(''^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$'')'
+                daysOfWeek:
+                  description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
+                  items:
+                    maxLength: 1024
+                    type: string
+                  maxItems: 256
+                  type: array
+                  x-kubernetes-list-type: atomic
+                enabled:
+                  default: true
+                  description: 'If false, `status.active` is false, so the machines that follow this schedule provider are removed.'
+                  type: boolean
+                exceptions:
+                  description: 'Days on which no window is open.'
+                  items:
+                    properties:
+                      from:
+                        description: 'First day, for example `"2026-12-24"`.'
+                        maxLength: 16
+                        type: string
+                      reason:
+                        description: 'Human-readable reason.'
+                        maxLength: 256
+                        type: string
+                      to:
+                        description: 'Last day (inclusive). Defaults to `from`.'
+                        maxLength: 16
+                        type: string
+                    required:
+                      - from
+                    type: object
+                  maxItems: 512
+                  type: array
+                  x-kubernetes-list-type: atomic
+                hoursOfDay:
+                  description: 'Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas.'
+                  items:
+                    maxLength: 1024
+                    type: string
+                  maxItems: 256
+                  type: array
+                  x-kubernetes-list-type: atomic
+                kind:
+                  description: 'Kind of the schedule provider, for example `TimeBasedSpotSchedule`.'
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                    - message: 'not a kind: use letters and digits, with an upper-case letter first'
+                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case letter first'''
+                      rule: 'self.matches(''^[A-Z][A-Za-z0-9]*$'')'
+                name:
+                  description: 'Name of the schedule provider, in the namespace of the ScheduledMachine.'
+                  maxLength: 253
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                    - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                      rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                timezone:
+                  default: UTC
+                  description: 'Time zone of the schedule, for example `Europe/Berlin`.'
+                  maxLength: 64
+                  type: string
+                windows:
+                  description: 'Time ranges with minute precision, in addition to `hoursOfDay`.'
+                  items:
+                    properties:
+                      days:
+                        description: 'Days on which the window starts, for example `mon-fri`. Empty means every day.'
+                        items:
+                          maxLength: 316
+                          type: string
+                        maxItems: 7
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      from:
+                        description: 'Start time (inclusive), for example `"22:30"`.'
+                        maxLength: 16
+                        type: string
+                      to:
+                        description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
+                        maxLength: 16
+                        type: string
+                    required:
+                      - from
+                      - to
+                    type: object
+                  maxItems: 64
+                  type: array
+                  x-kubernetes-list-type: atomic
+              type: object
+              x-kubernetes-validations:
+                - message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
+                  reason: FieldValueRequired
+                  rule: 'has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)'
+                - message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
+                  reason: FieldValueForbidden
+                  rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay) || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
+            status:
+              default:
+                observedGeneration: -1
+              description: 'Whether a window is open, and when that changes.'
+              properties:
+                active:
+                  description: 'Whether the machines that follow this schedule provider should be in the cluster.'
+                  type: boolean
+                conditions:
+                  description: 'The `Ready` condition. Unless it is True, ScheduledMachines keep their last known answer.'
+                  items:
+                    properties:
+                      lastTransitionTime:
+                        description: 'When `status` last changed.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
+                      message:
+                        description: 'Human-readable details.'
+                        maxLength: 32768
+                        type: string
+                      observedGeneration:
+                        description: 'Generation of the spec that the condition describes.'
+                        format: int64
+                        type: integer
+                      reason:
+                        description: 'Machine-readable reason in CamelCase.'
+                        maxLength: 1024
+                        type: string
+                      status:
+                        description: 'True, False or Unknown.'
+                        enum:
+                          - 'True'
+                          - 'False'
+                          - Unknown
+                        type: string
+                      type:
+                        description: 'Type of the condition.'
+                        maxLength: 316
+                        minLength: 1
+                        type: string
+                    required:
+                      - type
+                      - status
+                    type: object
+                  maxItems: 32
+                  type: array
+                  x-kubernetes-list-map-keys:
+                    - type
+                  x-kubernetes-list-type: map
+                lastTransitionTime:
+                  description: 'When `active` last changed.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                nextTransitionTime:
+                  description: 'When `active` changes next.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                observedGeneration:
+                  description: 'Generation of the spec that this status describes.'
+                  format: int64
+                  type: integer
+              type: object
+          required:
+            - spec
+          type: object
+      served: true
+      storage: true
       subresources:
         status: {}
 {{- end }}

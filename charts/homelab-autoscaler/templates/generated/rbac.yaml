@@ -256,6 +256,19 @@ rules:
       - patch
       - delete
   - apiGroups:
+      - spotschedules.5spot.finos.org
+    resources:
+      - prometheusspotschedules
+      - timebasedspotschedules
+    verbs:
+      - get
+      - list
+      - watch
+      - create
+      - update
+      - patch
+      - delete
+  - apiGroups:
       - infra.homecluster.dev
     resources:
       - nodereclaims
@@ -315,6 +328,15 @@ rules:
       - list
       - watch
   - apiGroups:
+      - spotschedules.5spot.finos.org
+    resources:
+      - prometheusspotschedules
+      - timebasedspotschedules
+    verbs:
+      - get
+      - list
+      - watch
+  - apiGroups:
       - infra.homecluster.dev
     resources:
       - nodeclaims
@@ -349,6 +371,15 @@ rules:
       - '5spot.finos.org'
     resources:
       - scheduledmachines
+    verbs:
+      - get
+      - list
+      - watch
+  - apiGroups:
+      - spotschedules.5spot.finos.org
+    resources:
+      - prometheusspotschedules
+      - timebasedspotschedules
     verbs:
       - get
       - list
@@ -393,6 +424,15 @@ rules:
       - '5spot.finos.org'
     resources:
       - scheduledmachines
+    verbs:
+      - get
+      - list
+      - watch
+  - apiGroups:
+      - spotschedules.5spot.finos.org
+    resources:
+      - prometheusspotschedules
+      - timebasedspotschedules
     verbs:
       - get
       - list

@@ -1,0 +1,251 @@
+# Generated from the types in api/homelab_api by hack/generate_crds.py. Do not edit.
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: timebasedspotschedules.spotschedules.5spot.finos.org
+  annotations:
+    homelab-autoscaler.dev/schema: '6'
+spec:
+  group: spotschedules.5spot.finos.org
+  names:
+    kind: TimeBasedSpotSchedule
+    listKind: TimeBasedSpotScheduleList
+    plural: timebasedspotschedules
+    singular: timebasedspotschedule
+    shortNames:
+    - tbss
+    categories:
+    - homelab
+  scope: Namespaced
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    schema:
+      openAPIV3Schema:
+        type: object
+        description: A schedule provider that is active during time windows. Many ScheduledMachines can share it.
+        properties:
+          apiVersion:
+            type: string
+            description: '`spotschedules.5spot.finos.org/v1alpha1`.'
+          kind:
+            type: string
+            description: '`TimeBasedSpotSchedule`.'
+          metadata:
+            type: object
+          spec:
+            description: The time windows.
+            type: object
+            properties:
+              apiVersion:
+                description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
+                type: string
+                maxLength: 253
+                minLength: 1
+                x-kubernetes-validations:
+                - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
+                  message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
+                    as in spotschedules.5spot.finos.org/v1alpha1'
+                  messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the group
+                    spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+              kind:
+                description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
+                type: string
+                maxLength: 63
+                minLength: 1
+                x-kubernetes-validations:
+                - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
+                  message: 'not a kind: use letters and digits, with an upper-case letter first'
+                  messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
+                    letter first'''
+              name:
+                description: Name of the schedule provider, in the namespace of the ScheduledMachine.
+                type: string
+                maxLength: 253
+                minLength: 1
+                x-kubernetes-validations:
+                - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                  message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or
+                    digit at each end'
+                  messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes
+                    and dots, with a letter or digit at each end'''
+              daysOfWeek:
+                description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
+                  by commas.
+                type: array
+                items:
+                  type: string
+                  maxLength: 1024
+                x-kubernetes-list-type: atomic
+                maxItems: 256
+              hoursOfDay:
+                description: Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several,
+                  separated by commas.
+                type: array
+                items:
+                  type: string
+                  maxLength: 1024
+                x-kubernetes-list-type: atomic
+                maxItems: 256
+              windows:
+                description: Time ranges with minute precision, in addition to `hoursOfDay`.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    days:
+                      description: Days on which the window starts, for example `mon-fri`. Empty means every day.
+                      type: array
+                      items:
+                        type: string
+                        maxLength: 316
+                      x-kubernetes-list-type: atomic
+                      maxItems: 7
+                    from:
+                      description: Start time (inclusive), for example `"22:30"`.
+                      type: string
+                      maxLength: 16
+                    to:
+                      description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on
+                        the next day.
+                      type: string
+                      maxLength: 16
+                  required:
+                  - from
+                  - to
+                x-kubernetes-list-type: atomic
+                maxItems: 64
+              exceptions:
+                description: Days on which no window is open.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    from:
+                      description: First day, for example `"2026-12-24"`.
+                      type: string
+                      maxLength: 16
+                    to:
+                      description: Last day (inclusive). Defaults to `from`.
+                      type: string
+                      maxLength: 16
+                    reason:
+                      description: Human-readable reason.
+                      type: string
+                      maxLength: 256
+                  required:
+                  - from
+                x-kubernetes-list-type: atomic
+                maxItems: 512
+              timezone:
+                description: Time zone of the schedule, for example `Europe/Berlin`.
+                type: string
+                maxLength: 64
+                default: UTC
+              enabled:
+                description: If false, `status.active` is false, so the machines that follow this schedule provider
+                  are removed.
+                type: boolean
+                default: true
+            x-kubernetes-validations:
+            - rule: has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)
+              message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
+              reason: FieldValueRequired
+            - rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay)
+                || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
+                || size(self.exceptions) == 0)'
+              message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider:
+                remove them, or remove apiVersion, kind and name'
+              reason: FieldValueForbidden
+          status:
+            type: object
+            description: Whether a window is open, and when that changes.
+            properties:
+              active:
+                description: Whether the machines that follow this schedule provider should be in the cluster.
+                type: boolean
+              lastTransitionTime:
+                description: When `active` last changed.
+                type: string
+                format: date-time
+                maxLength: 64
+              conditions:
+                description: The `Ready` condition. Unless it is True, ScheduledMachines keep their last known answer.
+                type: array
+                items:
+                  type: object
+                  properties:
+                    type:
+                      description: Type of the condition.
+                      type: string
+                      maxLength: 316
+                      minLength: 1
+                    status:
+                      description: True, False or Unknown.
+                      type: string
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                    reason:
+                      description: Machine-readable reason in CamelCase.
+                      type: string
+                      maxLength: 1024
+                    message:
+                      description: Human-readable details.
+                      type: string
+                      maxLength: 32768
+                    lastTransitionTime:
+                      description: When `status` last changed.
+                      type: string
+                      format: date-time
+                      maxLength: 64
+                    observedGeneration:
+                      description: Generation of the spec that the condition describes.
+                      type: integer
+                      format: int64
+                  required:
+                  - type
+                  - status
+                x-kubernetes-list-type: map
+                x-kubernetes-list-map-keys:
+                - type
+                maxItems: 32
+              observedGeneration:
+                description: Generation of the spec that this status describes.
+                type: integer
+                format: int64
+              nextTransitionTime:
+                description: When `active` changes next.
+                type: string
+                format: date-time
+                maxLength: 64
+            default:
+              observedGeneration: -1
+        required:
+        - spec
+    subresources:
+      status: {}
+    additionalPrinterColumns:
+    - name: Active
+      type: boolean
+      jsonPath: .status.active
+      description: Whether its machines should be on.
+    - name: Enabled
+      type: boolean
+      jsonPath: .spec.enabled
+      description: Whether the schedule provider is enabled.
+    - name: Timezone
+      type: string
+      jsonPath: .spec.timezone
+      description: Time zone of the windows.
+    - name: NextTransition
+      type: string
+      jsonPath: .status.nextTransitionTime
+      description: When a window opens or closes next.
+    - name: Age
+      type: date
+      jsonPath: .metadata.creationTimestamp
+      description: Time since the object was created.
