@@ -1042,12 +1042,12 @@ spec:
       && !(oldObject == null && key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from'']
       || key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] == ''DeletedByHand''))'
   validations:
-  - expression: oldObject != null || !(object.spec.call in ['Schedule', 'Adopt', 'ManualPowerOn'])
-    message: only the operator can set spec.call to one of Schedule, Adopt, ManualPowerOn. Use "Manual"
+  - expression: oldObject != null || !(object.spec.request.call in ['Schedule', 'Adopt', 'ManualPowerOn'])
+    message: only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn. Use "Manual"
     reason: Forbidden
-  - expression: oldObject != null || object.spec.call == 'Manual' || variables.mayForce
-    message: you are not allowed to write a spec.call other than "Manual". Grant the RBAC verb "force" on "nodeclaims",
-      for example with the ClusterRole homelab-autoscaler-admin
+  - expression: oldObject != null || object.spec.request.call in ['Manual', 'IncreaseSize'] || variables.mayForce
+    message: you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC
+      verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin
     reason: Forbidden
   - expression: '(oldObject == null ? !has(object.spec.drainTimeout) : has(object.spec.drainTimeout) == has(oldObject.spec.drainTimeout)
       && (!has(object.spec.drainTimeout) || object.spec.drainTimeout == oldObject.spec.drainTimeout)) || variables.mayForce'

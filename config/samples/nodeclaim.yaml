@@ -15,6 +15,7 @@ metadata:
 spec:
   slotRef:
     name: rack-1
-  call: Manual
-  group: rack
+  request:
+    call: Manual
+    group: rack
   deadlineAt: "2099-01-01T00:00:00Z"

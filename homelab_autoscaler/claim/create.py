@@ -27,7 +27,16 @@ from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeVar
 
 from homelab_api import names
 from homelab_api.meta import KubeObject, ObjectMeta, format_duration
-from homelab_api.v2alpha1 import MAX_DRAIN_TIMEOUT, ClaimPhase, Node, NodeClaim, NodeClaimSpec, Reason, SlotRef
+from homelab_api.v2alpha1 import (
+    MAX_DRAIN_TIMEOUT,
+    ClaimPhase,
+    ClaimSlotRef,
+    Node,
+    NodeClaim,
+    NodeClaimRequest,
+    NodeClaimSpec,
+    Reason,
+)
 from homelab_autoscaler.claim.lookup import ClaimReader, list_claims_for_slots
 from homelab_autoscaler.claim.names import claim_name, next_claim_name, slot_labels
 from homelab_autoscaler.claim.transitions import can_hand_over, demands_power_off
@@ -154,9 +163,8 @@ class ClaimFactory:
         now = self._clock.now()
         boot_window = self._settings.boot_window(request.max_node_provision_time, slot.spec.startup_timeout)
         spec = NodeClaimSpec(
-            slot_ref=SlotRef(name=slot.name),
-            call=request.source.call,
-            group=slot.group,
+            slot_ref=ClaimSlotRef(name=slot.name),
+            request=NodeClaimRequest(call=request.source.call, group=slot.group),
             requested_at=now,
             deadline_at=None if request.source.never_powers_on else now + timedelta(seconds=boot_window),
             max_node_provision_time=request.max_node_provision_time,

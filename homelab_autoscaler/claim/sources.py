@@ -1,7 +1,7 @@
 """The sources of claims, and how the operator treats the claims of each.
 
 A *source* is something that requests machines, such as Cluster Autoscaler or a schedule. In the API, the enum of
-sources is named `Call`, and a claim stores its source in `spec.call`.
+sources is named `Call`, and a claim stores its source in `spec.request.call`.
 
 To add a source:
 
@@ -28,7 +28,7 @@ class ClaimSource:
     """Something that requests machines by creating claims.
 
     Attributes:
-        call: The source's name in the API, stored in `spec.call` of its claims.
+        call: The source's name in the API, stored in `spec.request.call` of its claims.
         description: The requester as shown to users, as in "requested by a schedule".
         machine_already_running: Its claims take over a running machine instead of powering it on.
         never_powers_on: Its claims wait for a machine that is off, without a deadline, instead of powering it on.
@@ -94,11 +94,21 @@ MANUAL_POWER_ON: Final = ClaimSource(
     resets_attempts=True,
     manager_only=True,
 )
+SCALE_DOWNS: Final = tuple(
+    ClaimSource(call=call, description="Cluster Autoscaler", never_powers_on=True, cancelled_first=True)
+    for call in (Call.DELETE_NODES, Call.DECREASE_TARGET_SIZE)
+)
+"""homelab-autoscaler 0.2 overwrites a claim's call with the scale-down call, and then deletes the claim.
 
-SOURCES: Final = {source.call: source for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL, MANUAL_POWER_ON)}
+Until it is deleted, such a claim keeps a running machine on.
+"""
+
+SOURCES: Final = {
+    source.call: source for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL, MANUAL_POWER_ON, *SCALE_DOWNS)
+}
 """Every source by its `Call`. Use it for records that store only the call, such as `status.lastClaim`."""
 
 
 def source_of(claim: NodeClaim) -> ClaimSource:
     """Return the source that created the claim."""
-    return SOURCES[claim.spec.call]
+    return SOURCES[claim.spec.request.call]

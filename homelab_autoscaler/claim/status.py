@@ -309,7 +309,7 @@ def publish_created_event(recorder: EventRecorder, claim: NodeClaim) -> None:
         claim,
         "Normal",
         CLAIM_CREATED,
-        f"claimed slot {claim.slot_name} (source {claim.spec.call}, attempt {claim.status.attempt}, deadline "
+        f"claimed slot {claim.slot_name} (source {claim.spec.request.call}, attempt {claim.status.attempt}, deadline "
         f"{deadline})",
     )
 

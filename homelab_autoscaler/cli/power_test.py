@@ -94,7 +94,7 @@ class PowerCycleRunner:
         original_claim = restorable_claim(slot_state)
         annotation = PowerCycleTestAnnotation(
             until=self._deadline,
-            previous_claim_source=original_claim.spec.call if original_claim else None,
+            previous_claim_source=original_claim.spec.request.call if original_claim else None,
             started_by=socket.gethostname(),
         )
         try:

@@ -77,7 +77,7 @@ def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
         is_starting = claim.active and claim.phase is not ClaimPhase.READY
         if (
             is_starting
-            and claim.spec.group == slot.group
+            and claim.spec.request.group == slot.group
             and names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         ):
             yield claim.slot_name

@@ -192,7 +192,7 @@ class ActivityRecorder:
             return
         if old is not None and (old.phase is claim.phase or not old.active):
             return  # The phase did not change, or the claim had already ended.
-        group = self._pool_to_count(claim.namespace, claim.slot_name, fallback_group=claim.spec.group)
+        group = self._pool_to_count(claim.namespace, claim.slot_name, fallback_group=claim.spec.request.group)
         if group is None:
             return
         pool = self.label.for_group(group)

@@ -225,7 +225,7 @@ def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
     )
     pool_by_slot = {(slot.namespace, slot.name): fleet.label.for_slot(slot) for slot in fleet.slots}
     claim_counts = Counter(
-        (pool_by_slot.get((claim.namespace, claim.slot_name)), claim.spec.call)
+        (pool_by_slot.get((claim.namespace, claim.slot_name)), claim.spec.request.call)
         for claim in fleet.claims
         if claim.wants_machine
     )

@@ -178,7 +178,7 @@ def was_created_for(claim: NodeClaim, scheduled_machine: ScheduledMachine) -> bo
 
 def has_lost_schedule(claim: NodeClaim, schedules: Iterable[ScheduledMachine]) -> bool:
     """Return whether the claim was created for a ScheduledMachine that is not among its slot's `schedules`."""
-    is_scheduled = claim.spec.call is SCHEDULE.call and ANNOTATION_MACHINE_UID in claim.metadata.annotations
+    is_scheduled = claim.spec.request.call is SCHEDULE.call and ANNOTATION_MACHINE_UID in claim.metadata.annotations
     return is_scheduled and not any(was_created_for(claim, schedule) for schedule in schedules)
 
 

@@ -253,7 +253,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
 def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
     stays_on = "It stays on until its claim is released."
-    if claim is not None and claim.spec.call is Call.SCHEDULE:
+    if claim is not None and claim.spec.request.call is Call.SCHEDULE:
         stays_on = "It stays on until the window of its schedule closes."
     elif claim is not None and claim.spec.expires_at:
         stays_on = "It stays on until its claim expires."

@@ -96,7 +96,7 @@ def _describe_claim(snapshot: SlotSnapshot) -> str:
     deleting = ", released" if claim.deleting else ""
     reason = f" ({claim.status.reason})" if claim.status.reason else ""
     attempt = f", attempt {claim.status.attempt}" if claim.status.attempt else ""
-    return f"{claim.name}: {claim.phase}{reason}{deleting}, source {claim.spec.call}{attempt}"
+    return f"{claim.name}: {claim.phase}{reason}{deleting}, source {claim.spec.request.call}{attempt}"
 
 
 def _describe_next_operation(snapshot: SlotSnapshot, settings: Settings) -> str:

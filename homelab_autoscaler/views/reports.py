@@ -105,7 +105,7 @@ def claim_report(claim: NodeClaim, machine: MachineObjects) -> ClaimReport:
     return ClaimReport(
         name=claim.name,
         phase=claim.phase,
-        source=claim.spec.call,
+        source=claim.spec.request.call,
         reason=claim.status.reason,
         released=claim.deleting,
         requested_at=claim.spec.requested_at,

@@ -70,7 +70,11 @@ def test_a_release_adopts_running_machines_and_keeps_them_on_after_uninstall(tmp
             pool.until("the machine is adopted", lambda: [claim.phase for claim in pool.claims()] == ["ready"])
             world.shell(uninstall)
             (claim,) = pool.claims()
-            assert (claim.spec.call, claim.deleting, pool.slot("running").deleting) == (Call.ADOPT, False, False)
+            assert (claim.spec.request.call, claim.deleting, pool.slot("running").deleting) == (
+                Call.ADOPT,
+                False,
+                False,
+            )
 
             # A new release takes over the objects, and removing a machine from the values also keeps it.
             apply(running)

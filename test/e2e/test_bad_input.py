@@ -93,7 +93,7 @@ def test_claim_for_missing_slot_fails_and_can_be_deleted(lab, wait_until):
         "apiVersion": "infra.homecluster.dev/v2alpha1",
         "kind": "NodeClaim",
         "metadata": {"name": "lost", "namespace": "default"},
-        "spec": {"slotRef": {"name": "nobody"}, "call": "Manual", "group": "rack"},
+        "spec": {"slotRef": {"name": "nobody"}, "request": {"call": "Manual", "group": "rack"}},
     }
     lab.apply(claim)
 

@@ -69,10 +69,10 @@ def test_overrides_need_the_force_verb(writer, admin, stored, word):
 def test_source_of_a_claim_cannot_be_forged(writer, admin):
     for user in (writer, admin):
         for call in ("Adopt", "Schedule", "ManualPowerOn"):
-            with pytest.raises(ForbiddenError, match=r"only the operator can set spec\.call"):
+            with pytest.raises(ForbiddenError, match=r"only the operator can set spec\.request\.call"):
                 create_claim(user.client, "forged", "no-slot", call)
-    with pytest.raises(ForbiddenError, match=r"spec\.call other than"):
-        create_claim(writer.client, "forged", "no-slot", "IncreaseSize")
+    with pytest.raises(ForbiddenError, match=r"spec\.request\.call other than"):
+        create_claim(writer.client, "forged", "no-slot", "DeleteNodes")
 
 
 @pytest.mark.requirement("SEC-501")

@@ -171,12 +171,13 @@ class SampleHomelab:
         self.put("Event", name, version="v1", involvedObject=involved, **fields)
 
     def _create_active_machines(self):
-        for name, phase, hours, spec in (
-            ("rack-1-7f4b9c00", "ready", 5.5, {"call": "IncreaseSize"}),
-            ("rack-2-c81e02aa", "ready", 1.5, {"call": "Manual", "expiresAt": self.ago(-3)}),
-            ("rack-3-19d6f3b4", "booting", 0.01, {"call": "IncreaseSize", "deadlineAt": self.ago(-0.24)}),
+        for name, phase, hours, call, spec in (
+            ("rack-1-7f4b9c00", "ready", 5.5, "IncreaseSize", {}),
+            ("rack-2-c81e02aa", "ready", 1.5, "Manual", {"expiresAt": self.ago(-3)}),
+            ("rack-3-19d6f3b4", "booting", 0.01, "IncreaseSize", {"deadlineAt": self.ago(-0.24)}),
         ):
-            claim_spec = {"slotRef": {"name": name[:6]}, "group": "rack", "requestedAt": self.ago(hours), **spec}
+            claim_spec = {"slotRef": {"name": name[:6]}, "request": {"call": call, "group": "rack"}}
+            claim_spec |= {"requestedAt": self.ago(hours), **spec}
             self.put("NodeClaim", name, {"phase": phase, "startedAt": self.ago(hours)}, spec=claim_spec)
             self.event(
                 name,

@@ -115,7 +115,11 @@ def _claim(
         metadata["deletionTimestamp"] = created
     body = {
         "metadata": metadata,
-        "spec": {"slotRef": {"name": slot.name}, "call": call, "group": slot.group, "requestedAt": created},
+        "spec": {
+            "slotRef": {"name": slot.name},
+            "request": {"call": call, "group": slot.group},
+            "requestedAt": created,
+        },
         "status": {"phase": phase, "reason": reason, "nodeName": node_name, **status},
     }
     return NodeClaim.from_json(body)

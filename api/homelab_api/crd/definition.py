@@ -169,7 +169,7 @@ DEFINITIONS: Final = (
             PrinterColumn("Deleted", ".metadata.deletionTimestamp", "Time since the claim was deleted.", type="date"),
             PrinterColumn("Expires", ".spec.expiresAt", "When the claim expires, if it has an expiry time."),
             _AGE,
-            PrinterColumn("Source", ".spec.call", "Source of the claim.", priority=1),
+            PrinterColumn("Source", ".spec.request.call", "Source of the claim.", priority=1),
             PrinterColumn("Node", ".status.nodeName", "The machine's Kubernetes node.", priority=1),
             PrinterColumn("Job", ".status.jobName", "The startup Job.", priority=1),
             PrinterColumn("Message", ".status.message", "Human-readable details.", priority=1),

@@ -32,7 +32,15 @@ from homelab_api.v2alpha1.node import (
     SlotTransition,
     Watts,
 )
-from homelab_api.v2alpha1.nodeclaim import MAX_DRAIN_TIMEOUT, NodeClaim, NodeClaimSpec, NodeClaimStatus, SlotRef
+from homelab_api.v2alpha1.nodeclaim import (
+    MAX_DRAIN_TIMEOUT,
+    ClaimSlotRef,
+    NodeClaim,
+    NodeClaimRequest,
+    NodeClaimSpec,
+    NodeClaimStatus,
+    SlotRef,
+)
 from homelab_api.v2alpha1.nodereclaim import NodeReclaim, NodeReclaimSpec, NodeReclaimStatus
 from homelab_api.v2alpha1.pod import EnvVar, MinimalPodSpec, ResourceRequirements, Toleration, Volume
 from homelab_api.v2alpha1.power import SlotPower
@@ -44,6 +52,7 @@ __all__ = [
     "Circuit",
     "ClaimCondition",
     "ClaimPhase",
+    "ClaimSlotRef",
     "DisplayStatus",
     "DisplayStatusChange",
     "Drain",
@@ -57,6 +66,7 @@ __all__ = [
     "MinimalPodSpec",
     "Node",
     "NodeClaim",
+    "NodeClaimRequest",
     "NodeClaimSpec",
     "NodeClaimStatus",
     "NodeObjects",

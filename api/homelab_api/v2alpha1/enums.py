@@ -46,7 +46,7 @@ class Call(StrEnum):
     """Source of a NodeClaim."""
 
     INCREASE_SIZE = "IncreaseSize"
-    """Cluster Autoscaler, through the gRPC provider."""
+    """Cluster Autoscaler, or a user who lets Cluster Autoscaler scale the machine down."""
     MANUAL = "Manual"
     """A user."""
     SCHEDULE = "Schedule"
@@ -55,6 +55,10 @@ class Call(StrEnum):
     """The operator, for a machine that was already on when its slot was first seen."""
     MANUAL_POWER_ON = "ManualPowerOn"
     """The operator, for a machine that was powered on manually in a pool with `manualPowerOn.keepFor`."""
+    DELETE_NODES = "DeleteNodes"
+    """A scale-down that homelab-autoscaler 0.2 recorded on the claim. Such a claim never powers a machine on."""
+    DECREASE_TARGET_SIZE = "DecreaseTargetSize"
+    """A cancelled scale-up that homelab-autoscaler 0.2 recorded. Such a claim never powers a machine on."""
 
 
 class SlotPhase(StrEnum):
@@ -181,6 +185,9 @@ class Reason(StrEnum):
     SUPERSEDED = "Superseded"
     SLOT_DELETED = "SlotDeleted"
     EMERGENCY_RECLAIM = "EmergencyReclaim"
+    # Only homelab-autoscaler 0.2 writes these two.
+    SHUTDOWN_JOB_FAILED = "ShutdownJobFailed"
+    SHUTDOWN_JOB_TIMEOUT = "ShutdownJobTimeout"
 
     # Reasons for the phase completed. The first two come from Cluster Autoscaler's scale-down calls.
     NODE_DELETED = "NodeDeleted"

@@ -10,7 +10,7 @@ from pydantic import Field
 from homelab_api import names
 from homelab_api.meta import Condition, Conditions, Duration, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import POSITIVE_DURATION, Bounds, CelRule, GroupName, immutable, max_duration
+from homelab_api.schema import Bounds, CelRule, GroupName, ListType, immutable, max_duration
 from homelab_api.v2alpha1.energy import ClaimEnergy
 from homelab_api.v2alpha1.enums import Call, ClaimPhase, Reason
 
@@ -30,54 +30,88 @@ class SlotRef(KubeModel):
     """Name of a slot in the same namespace."""
 
 
+Name = Annotated[str, Bounds(max_length=253)]
+
+
+class ClaimSlotRef(SlotRef):
+    """A Kubernetes ObjectReference to a slot. Only `name` is required. The other fields must match that slot."""
+
+    api_version: Name | None = None
+    """API group and version of the slot. The version is ignored."""
+    kind: Name | None = None
+    """Must be `Node`."""
+    namespace: Name | None = None
+    """Must be the claim's namespace."""
+    uid: Name | None = None
+    """UID of the slot."""
+    resource_version: Name | None = None
+    """Ignored."""
+    field_path: Name | None = None
+    """Ignored."""
+
+
 _RECREATE_HINT: Final = "delete this claim and create a new one"
+_MAX_INT32: Final = 2**31 - 1
 
 MAX_DRAIN_TIMEOUT: Final = timedelta(hours=24)
 """Maximum `drainTimeout` of a claim. Keep it in sync with the validation rule on that field."""
 
 
+class NodeClaimRequest(KubeModel):
+    """The request that a claim was created for."""
+
+    call: Annotated[Call, immutable("spec.request.call", _RECREATE_HINT)]
+    """Source of the claim. Use `Manual` to keep the machine on until you delete the claim. Immutable."""
+    group: Annotated[GroupName, immutable("spec.request.group", _RECREATE_HINT)]
+    """Name of the slot's Group. Immutable."""
+    delta: int | None = None
+    """How many machines Cluster Autoscaler requested in the same call. Informational: a claim is for one machine."""
+    nodes: Annotated[list[Name] | None, Bounds(max_items=1000), ListType("atomic")] = None
+    """The nodes that a `DeleteNodes` call named. Informational."""
+
+
 class NodeClaimSpec(Spec):
-    """The request. `slotRef`, `call` and `group` are immutable. The operator clears `deadlineAt` once ready."""
+    """The request. `slotRef`, `request.call` and `request.group` are immutable."""
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            "!has(self.expiresAt) || self.call in ['Manual', 'ManualPowerOn']",
-            "spec.expiresAt is only allowed if spec.call is Manual: remove expiresAt",
+            "!has(self.expiresAt) || self.request.call in ['Manual', 'ManualPowerOn']",
+            "spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt",
             # This message leaves out the value of expiresAt. The API server cannot bound the length of a timestamp
             # converted to a string, and would reject the CRD.
             expression=(
-                '\'spec.expiresAt is only allowed if spec.call is "Manual", not "\' + self.call + \'": remove '
-                "expiresAt'"
+                '\'spec.expiresAt is only allowed if spec.request.call is "Manual", not "\' + self.request.call + '
+                "'\": remove expiresAt'"
             ),
             field_path=".expiresAt",
             reason="FieldValueForbidden",
         ),
     )
 
-    slot_ref: Annotated[SlotRef, immutable("spec.slotRef", _RECREATE_HINT)]
+    slot_ref: Annotated[ClaimSlotRef, immutable("spec.slotRef", _RECREATE_HINT)]
     """The requested slot. Immutable."""
-    call: Annotated[Call, immutable("spec.call", _RECREATE_HINT)]
-    """Source of the claim. Use `Manual` when you create a claim yourself. Immutable."""
-    group: Annotated[GroupName, immutable("spec.group", _RECREATE_HINT)]
-    """Name of the slot's Group. Immutable."""
+    request: NodeClaimRequest
+    """The source of the claim and its pool."""
+    requested_by: Annotated[str | None, Bounds(max_length=256)] = None
+    """Who requested the machine, as free text. It is only displayed."""
     requested_at: Time | None = None
     """When the machine was requested."""
     deadline_at: Time | None = None
-    """Deadline for the startup. Without a deadline, a startup that never begins blocks the slot indefinitely."""
+    """Deadline for the startup. The operator clears it once the claim is ready.
+
+    Without a deadline, a startup that never begins blocks the slot indefinitely.
+    """
     expires_at: Time | None = None
     """When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is deleted."""
-    max_node_provision_time: Annotated[Duration | None, POSITIVE_DURATION, max_duration()] = None
+    max_node_provision_time: Annotated[Duration | None, max_duration()] = None
     """The pool's `maxNodeProvisionTime` when the claim was created."""
-    ttl_seconds_after_finished: Annotated[int, Bounds(minimum=120, maximum=31536000)] = 3600
-    """Seconds for which the finished claim is kept."""
+    ttl_seconds_after_finished: Annotated[int, Bounds(minimum=0, maximum=_MAX_INT32)] = 3600
+    """Seconds for which the finished claim is kept. The operator keeps it for at least 120 seconds."""
     drain_timeout: Annotated[Duration | None, max_duration("24h")] = None
     """Overrides the pool's `drain.timeout` when this claim ends. At most 24h.
 
     The pool's `drain.onTimeout` still decides what happens afterwards. A drain in progress can only be shortened.
     """
-
-
-Name = Annotated[str, Bounds(max_length=253)]
 
 
 class NodeClaimStatus(KubeModel):
@@ -138,9 +172,10 @@ class NodeClaim(TolerantObject):
         `finishedAt` is set. Otherwise it becomes `ready`, so the claim counts as active.
         """
         replaced: dict[str, object] = {}
-        if "call" in spec and spec["call"] not in tuple(Call):
-            replaced["spec.call"] = spec["call"]
-            spec["call"] = Call.MANUAL
+        request = spec.get("request")
+        if isinstance(request, dict) and "call" in request and request["call"] not in tuple(Call):
+            replaced["spec.request.call"] = request["call"]
+            spec["request"] = {**request, "call": Call.MANUAL}
         if status.get("phase") not in (None, *ClaimPhase):
             replaced["status.phase"] = status["phase"]
             status["phase"] = ClaimPhase.FAILED if status.get("finishedAt") else ClaimPhase.READY

@@ -606,6 +606,8 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - DeleteNodes
+                    - DecreaseTargetSize
                 required:
                 - name
                 - uid
@@ -1383,6 +1385,8 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - DeleteNodes
+                    - DecreaseTargetSize
                 required:
                 - name
                 - uid

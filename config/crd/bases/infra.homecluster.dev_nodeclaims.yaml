@@ -54,46 +54,99 @@ spec:
                       message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
                       messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case
                         letters, digits, dashes and dots'''
+                  apiVersion:
+                    description: API group and version of the slot. The version is ignored.
+                    type: string
+                    maxLength: 253
+                  kind:
+                    description: Must be `Node`.
+                    type: string
+                    maxLength: 253
+                  namespace:
+                    description: Must be the claim's namespace.
+                    type: string
+                    maxLength: 253
+                  uid:
+                    description: UID of the slot.
+                    type: string
+                    maxLength: 253
+                  resourceVersion:
+                    description: Ignored.
+                    type: string
+                    maxLength: 253
+                  fieldPath:
+                    description: Ignored.
+                    type: string
+                    maxLength: 253
                 required:
                 - name
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: 'spec.slotRef is immutable: delete this claim and create a new one'
                   reason: FieldValueForbidden
-              call:
-                description: Source of the claim. Use `Manual` when you create a claim yourself. Immutable.
+              request:
+                description: The source of the claim and its pool.
+                type: object
+                properties:
+                  call:
+                    description: Source of the claim. Use `Manual` to keep the machine on until you delete the claim.
+                      Immutable.
+                    type: string
+                    enum:
+                    - IncreaseSize
+                    - Manual
+                    - Schedule
+                    - Adopt
+                    - ManualPowerOn
+                    - DeleteNodes
+                    - DecreaseTargetSize
+                    x-kubernetes-validations:
+                    - rule: self == oldSelf
+                      message: 'spec.request.call is immutable: delete this claim and create a new one'
+                      reason: FieldValueForbidden
+                  group:
+                    description: Name of the slot's Group. Immutable.
+                    type: string
+                    maxLength: 63
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      message: 'not a valid Group name: use at most 63 lower-case letters, digits, dashes and dots'
+                      messageExpression: '''"'' + self + ''" is not a valid Group name: use at most 63 lower-case
+                        letters, digits, dashes and dots'''
+                    - rule: self == oldSelf
+                      message: 'spec.request.group is immutable: delete this claim and create a new one'
+                      reason: FieldValueForbidden
+                  delta:
+                    description: 'How many machines Cluster Autoscaler requested in the same call. Informational:
+                      a claim is for one machine.'
+                    type: integer
+                    format: int64
+                  nodes:
+                    description: The nodes that a `DeleteNodes` call named. Informational.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 253
+                    maxItems: 1000
+                    x-kubernetes-list-type: atomic
+                required:
+                - call
+                - group
+              requestedBy:
+                description: Who requested the machine, as free text. It is only displayed.
                 type: string
-                enum:
-                - IncreaseSize
-                - Manual
-                - Schedule
-                - Adopt
-                - ManualPowerOn
-                x-kubernetes-validations:
-                - rule: self == oldSelf
-                  message: 'spec.call is immutable: delete this claim and create a new one'
-                  reason: FieldValueForbidden
-              group:
-                description: Name of the slot's Group. Immutable.
-                type: string
-                maxLength: 63
-                minLength: 1
-                x-kubernetes-validations:
-                - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
-                  message: 'not a valid Group name: use at most 63 lower-case letters, digits, dashes and dots'
-                  messageExpression: '''"'' + self + ''" is not a valid Group name: use at most 63 lower-case letters,
-                    digits, dashes and dots'''
-                - rule: self == oldSelf
-                  message: 'spec.group is immutable: delete this claim and create a new one'
-                  reason: FieldValueForbidden
+                maxLength: 256
               requestedAt:
                 description: When the machine was requested.
                 type: string
                 format: date-time
                 maxLength: 64
               deadlineAt:
-                description: Deadline for the startup. Without a deadline, a startup that never begins blocks the
-                  slot indefinitely.
+                description: 'Deadline for the startup. The operator clears it once the claim is ready.
+
+
+                  Without a deadline, a startup that never begins blocks the slot indefinitely.'
                 type: string
                 format: date-time
                 maxLength: 64
@@ -112,20 +165,17 @@ spec:
                   message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                   messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
                     as 90s or 12m10s'''
-                - rule: type(self) != string || self.matches('[1-9]')
-                  message: 'must be greater than zero: omit the field to use the default'
-                  messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use
-                    the default'''
                 - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
                     || duration(self.replace('µ', 'u')) <= duration('87600h')
                   message: 'too long: use at most 87600h'
                   messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
               ttlSecondsAfterFinished:
-                description: Seconds for which the finished claim is kept.
+                description: Seconds for which the finished claim is kept. The operator keeps it for at least 120
+                  seconds.
                 type: integer
                 format: int64
-                minimum: 120
-                maximum: 31536000
+                minimum: 0
+                maximum: 2147483647
                 default: 3600
               drainTimeout:
                 description: 'Overrides the pool''s `drain.timeout` when this claim ends. At most 24h.
@@ -146,12 +196,11 @@ spec:
                   messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
             required:
             - slotRef
-            - call
-            - group
+            - request
             x-kubernetes-validations:
-            - rule: '!has(self.expiresAt) || self.call in [''Manual'', ''ManualPowerOn'']'
-              message: 'spec.expiresAt is only allowed if spec.call is Manual: remove expiresAt'
-              messageExpression: '''spec.expiresAt is only allowed if spec.call is "Manual", not "'' + self.call
+            - rule: '!has(self.expiresAt) || self.request.call in [''Manual'', ''ManualPowerOn'']'
+              message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
+              messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call
                 + ''": remove expiresAt'''
               fieldPath: .expiresAt
               reason: FieldValueForbidden
@@ -187,6 +236,8 @@ spec:
                 - Superseded
                 - SlotDeleted
                 - EmergencyReclaim
+                - ShutdownJobFailed
+                - ShutdownJobTimeout
                 - NodeDeleted
                 - CancelledByDecreaseTargetSize
                 - DeletedByHand
@@ -358,7 +409,7 @@ spec:
       description: Time since the object was created.
     - name: Source
       type: string
-      jsonPath: .spec.call
+      jsonPath: .spec.request.call
       description: Source of the claim.
       priority: 1
     - name: Node

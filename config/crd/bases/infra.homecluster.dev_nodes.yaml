@@ -5421,6 +5421,8 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - DeleteNodes
+                    - DecreaseTargetSize
                   group:
                     description: Pool that the claim was created for.
                     type: string
@@ -5444,6 +5446,8 @@ spec:
                     - Superseded
                     - SlotDeleted
                     - EmergencyReclaim
+                    - ShutdownJobFailed
+                    - ShutdownJobTimeout
                     - NodeDeleted
                     - CancelledByDecreaseTargetSize
                     - DeletedByHand

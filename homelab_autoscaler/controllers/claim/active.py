@@ -236,7 +236,9 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
 
 def attempt_number(deps: ControllerDependencies, slot: Node, claim: NodeClaim, now: datetime) -> int:
     """Return the attempt number that a new claim gets."""
-    return next_attempt(slot.status.last_claim, claim.spec.call, now, deps.settings, is_successor=claim.is_successor)
+    return next_attempt(
+        slot.status.last_claim, claim.spec.request.call, now, deps.settings, is_successor=claim.is_successor
+    )
 
 
 def find_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:

@@ -67,7 +67,9 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
         f"variables.after[key] == '{Reason.DELETED_BY_HAND}'"
     )
     allowed_without_force = {
-        f"oldObject != null || object.spec.call == '{Call.MANUAL}'": f'a spec.call other than "{Call.MANUAL}"',
+        f"oldObject != null || object.spec.request.call in {[str(Call.MANUAL), str(Call.INCREASE_SIZE)]}": (
+            f'a spec.request.call other than "{Call.MANUAL}" or "{Call.INCREASE_SIZE}"'
+        ),
         _keeps("spec.drainTimeout"): "spec.drainTimeout",
         _keeps_finalizer(names.FINALIZER_MACHINE): f"the finalizer {names.FINALIZER_MACHINE}",
         "!has(request.subResource) || request.subResource == ''": "the status",
@@ -83,8 +85,9 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
         },
         validations=[
             require(
-                f"oldObject != null || !(object.spec.call in {operator_only})",
-                f'only the operator can set spec.call to one of {", ".join(operator_only)}. Use "{Call.MANUAL}"',
+                f"oldObject != null || !(object.spec.request.call in {operator_only})",
+                f"only the operator can set spec.request.call to one of {', '.join(operator_only)}. "
+                f'Use "{Call.MANUAL}"',
             ),
             *(
                 require(f"{is_harmless} || variables.mayForce", f"you are not allowed to write {subject}. {hint}")

@@ -328,7 +328,7 @@ def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause:
 
 def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:
     node = snapshot.node
-    claim_ref = ClaimRef(name=claim.name, uid=claim.uid, call=claim.spec.call)
+    claim_ref = ClaimRef(name=claim.name, uid=claim.uid, call=claim.spec.request.call)
     is_running = claim.phase is ClaimPhase.READY or snapshot.power is PowerState.ON
     if node is None or not is_running:
         return MachineRefs(claim=claim_ref)

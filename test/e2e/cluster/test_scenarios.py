@@ -52,7 +52,7 @@ def test_running_machines_are_adopted_and_stay_on_until_unclaimed(empty_pool, in
         pool.define(machine)
 
     for machine in machines:
-        assert pool.until_ready(machine)["spec"]["call"] == "Adopt"
+        assert pool.until_ready(machine)["spec"]["request"]["call"] == "Adopt"
         assert pool.commands(machine) == []
         pool.delete_claim(machine)
     for machine in machines:
@@ -79,7 +79,7 @@ def test_cordoned_node_survives_adoption(pool, installation, cluster, workload, 
         return not is_locked and [claim for claim in waiting if "deadlineAt" not in claim["spec"]]
 
     (claim,) = cluster.until("the claim waits without a deadline", waiting_claims)
-    assert (claim["spec"]["call"], claim["status"].get("phase", "pending")) == ("Adopt", "pending")
+    assert (claim["spec"]["request"]["call"], claim["status"].get("phase", "pending")) == ("Adopt", "pending")
     assert f"kubectl uncordon {machine.node_name}" in str(claim["status"]["conditions"])
     installation.kill_manager()
     assert [uid(entry) for entry in cluster.until("the claim still waits", waiting_claims)] == [uid(claim)]
@@ -137,7 +137,7 @@ def test_pods_scale_pool_up_from_zero_and_back_down(request, pool, installation,
 
     workload.scale(2)
     for machine in machines:
-        assert pool.until_ready(machine)["spec"]["call"] == "IncreaseSize"
+        assert pool.until_ready(machine)["spec"]["request"]["call"] == "IncreaseSize"
 
     workload.scale(0)
     for machine in machines:
@@ -152,7 +152,7 @@ def test_manual_claim_powers_on_only_its_machine_through_a_driver(pool, installa
     pool.define(other, driver=True)
 
     installation.command("claim", machine.name, IN_POOLS)
-    assert pool.until_ready(machine)["spec"]["call"] == "Manual"
+    assert pool.until_ready(machine)["spec"]["request"]["call"] == "Manual"
     assert machine.node()["metadata"]["labels"][names.LABEL_GROUP] == GROUP
     transcript = installation.command("power", "status", machine.name, "--debug", IN_POOLS)
     assert 'PowerState: "On"' in transcript

@@ -174,7 +174,7 @@ def test_schedule_claims_machine_after_manual_claim_expires(cluster):
     cluster.apply_schedule()
     cluster.until("finished", lambda: cluster.refetch(claim) is None)
     cluster.until("claimed", lambda: any(other.wants_machine for other in cluster.claims()), within=300)
-    assert cluster.claims()[0].spec.call == "Schedule"
+    assert cluster.claims()[0].spec.request.call == "Schedule"
 
 
 class CrashAtWrite:

@@ -36,7 +36,7 @@ def windows(*spans):
 
 
 def requesting(cluster):
-    return [(claim.spec.call, str(claim.phase)) for claim in cluster.claims() if claim.wants_machine]
+    return [(claim.spec.request.call, str(claim.phase)) for claim in cluster.claims() if claim.wants_machine]
 
 
 def freeze_until(cluster, minute):

@@ -171,7 +171,7 @@ def test_automatic_adoption_does_not_wait_for_lock_timeout(cluster):
     elapsed = cluster.until("ready", lambda: [claim for claim in cluster.claims() if claim.phase == "ready"])
     assert elapsed < 60
     (claim,) = cluster.claims()
-    assert claim.spec.call == Call.ADOPT
+    assert claim.spec.request.call == Call.ADOPT
     assert claim.status.reason == "MachineAdopted"
     assert job_commands(cluster) == []
 

@@ -71,7 +71,7 @@ def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off
     power_on_manually(cluster)
     cluster.until("ready", lambda: [c.phase for c in active(cluster)] == ["ready"], within=boot_seconds + 40)
     (renewal,) = active(cluster)
-    assert (renewal.spec.call, request(cluster)) == (Call.MANUAL, renewal.uid)
+    assert (renewal.spec.request.call, request(cluster)) == (Call.MANUAL, renewal.uid)
     assert job_commands(cluster) == ["on"]
 
 

@@ -51,7 +51,7 @@ def is_under_test(cluster):
 
 
 def ready_claim_calls(cluster):
-    return [claim.spec.call for claim in cluster.claims() if claim.wants_machine and claim.phase == "ready"]
+    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine and claim.phase == "ready"]
 
 
 def patch_metadata(cluster, kind, name, namespace="lab", **metadata):

@@ -29,7 +29,7 @@ def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, a
     assert cluster.commands() == []
     cluster.run(600)
     if adopt:
-        assert [(str(claim.spec.call), str(claim.phase)) for claim in cluster.claims()] == [("Adopt", "ready")]
+        assert [(str(claim.spec.request.call), str(claim.phase)) for claim in cluster.claims()] == [("Adopt", "ready")]
         assert cluster.target_size() == 1
         assert cluster.commands() == []
     else:

@@ -102,7 +102,7 @@ def test_newer_claims_reclaims_and_schedules_keep_machines_on_until_removed(clus
     claims["found"] = cluster.create_manual_claim(
         "forecast", "found", call="Forecast", deadlineAt="2026-03-04T09:03:00Z"
     )
-    for name, spec in (("call", {"call": "Forecast"}), ("time", {"expiresAt": "sunset"})):
+    for name, spec in (("call", {"request": {"call": "Forecast"}}), ("time", {"expiresAt": "sunset"})):
         cluster.client.patch(NodeClaim, claims[name].name, "lab", MergePatch({"spec": spec}))
     cluster.client.patch_status(claims["phase"], {"phase": "resting"})
     cluster.client.patch_status(claims["reason"], {"reason": "Warmed"})

@@ -100,7 +100,11 @@ def test_machine_claimed_by_two_installations_goes_to_one_and_then_powers_off(cl
     start_second_installation(cluster, "m")
     cluster.run(90)
     for namespace in ("lab", "attic"):
-        spec = {"slotRef": {"name": "m"}, "call": "Manual", "group": "pool", "expiresAt": "2026-03-05T09:00:00Z"}
+        spec = {
+            "slotRef": {"name": "m"},
+            "request": {"call": "Manual", "group": "pool"},
+            "expiresAt": "2026-03-05T09:00:00Z",
+        }
         cluster.client.create_json(NodeClaim, {"metadata": {"name": "mine"}, "spec": spec}, namespace)
     cluster.run(900)
     claims = {claim.phase: claim for claim in cluster.client.list(NodeClaim).items}

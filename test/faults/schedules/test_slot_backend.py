@@ -84,7 +84,7 @@ def test_machine_boots_when_window_opens_and_shuts_down_when_it_closes(workstati
     assert condition_state(cluster) == ("False", "OutsideWindow")
     cluster.advance_to("09:05")
     cluster.run(1)
-    assert [str(claim.spec.call) for claim in active_claims(cluster)] == ["Schedule"]
+    assert [str(claim.spec.request.call) for claim in active_claims(cluster)] == ["Schedule"]
     cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
     cluster.create_pod("work")
     cluster.advance_to("09:20")
@@ -107,7 +107,7 @@ def test_clock_jump_into_window_creates_claim_after_next_api_response(workstatio
     # Any API response carries the server time, for example a Lease renewal.
     cluster.operator.client.get(Node, "m", "lab")
     cluster.run(15)
-    assert [str(claim.spec.call) for claim in active_claims(cluster)] == ["Schedule"]
+    assert [str(claim.spec.request.call) for claim in active_claims(cluster)] == ["Schedule"]
 
 
 @pytest.mark.slow
@@ -416,7 +416,7 @@ def test_on_override_opens_window_until_given_time(workstation):
     set_override(cluster, "2026-03-04T09:03:00Z/on")
     cluster.run(2)
     assert condition_state(cluster) == ("True", "Overridden")
-    assert [str(claim.spec.call) for claim in active_claims(cluster)] == ["Schedule"]
+    assert [str(claim.spec.request.call) for claim in active_claims(cluster)] == ["Schedule"]
     cluster.advance_to("09:03")
     cluster.run(2)
     assert phase(cluster) == "ShuttingDown"
@@ -932,5 +932,5 @@ def test_schedule_uses_a_claim_that_a_user_creates_at_the_same_moment(cluster):
     )
     open_short_window(cluster)
     assert phase(cluster) == "Active"
-    assert [claim.spec.call for claim in active_claims(cluster)] == [Call.MANUAL]
+    assert [claim.spec.request.call for claim in active_claims(cluster)] == [Call.MANUAL]
     assert any("Pending: slot" in entry.message for entry in cluster.reported)

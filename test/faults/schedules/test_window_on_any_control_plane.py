@@ -20,7 +20,7 @@ def test_machine_powers_on_when_window_opens_and_off_when_it_closes(machine_harn
     schedule.set_override(schedule.override_text(LONG_OVERRIDE, is_open=True))
     machine_harness.pool.until("machine ready", lambda: schedule.condition_reason("MachineReady") == "MachineReady")
     (claim,) = machine_harness.pool.claims()
-    assert claim.spec.call == Call.SCHEDULE
+    assert claim.spec.request.call == Call.SCHEDULE
     assert str(claim.phase) == "ready"
     assert machine_harness.world.power(machine_harness.machine) == "up"
     assert machine_harness.is_ready()

@@ -192,7 +192,7 @@ def test_dry_run_predicts_adoption_of_running_workstation(cluster):
     assert "adoptRunningMachines" in cluster.condition(cluster.slot(), "Waiting").message
     restart_in_normal_mode(cluster)
     cluster.run(10)
-    assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
+    assert [claim.spec.request.call for claim in cluster.claims()] == [Call.ADOPT]
 
 
 @pytest.mark.requirement("PAUSE-10")
@@ -229,7 +229,7 @@ def start_expiring_claim(cluster):
 
 
 def ready_calls(cluster):
-    return [claim.spec.call for claim in cluster.claims() if claim.phase == "ready"]
+    return [claim.spec.request.call for claim in cluster.claims() if claim.phase == "ready"]
 
 
 def press_button_while_operator_is_down(cluster, slot=None):

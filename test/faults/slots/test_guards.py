@@ -297,7 +297,7 @@ def check_adoptable(cluster, _operation):
     cluster.apply_group(adoptRunningMachines=True)
     cluster.add_machine(on=True, **FAST)
     cluster.run(10)
-    assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
+    assert [claim.spec.request.call for claim in cluster.claims()] == [Call.ADOPT]
 
 
 def check_never_used(cluster, operation):

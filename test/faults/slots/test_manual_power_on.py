@@ -54,7 +54,7 @@ def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
     commands = job_commands(pool)
     power_on(pool)
     (claim,) = requesting_claims(pool)
-    assert (claim.spec.call, claim.phase) == ("ManualPowerOn", "ready")
+    assert (claim.spec.request.call, claim.phase) == ("ManualPowerOn", "ready")
     assert KEEP_FOR - timedelta(seconds=25) < claim.spec.expires_at - pool.time.now() <= KEEP_FOR
     assert pool.node().metadata.annotations[names.ANNOTATION_SCALE_DOWN_DISABLED] == "true"
     pool.restart()
@@ -73,7 +73,7 @@ def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, a
     pool.run(15)
     pool.client.create_json(Node, pool.slot_body("m"), NAMESPACE)
     pool.run(10)
-    assert [claim.spec.call for claim in pool.claims()] == (["Adopt"] if adopts else [])
+    assert [claim.spec.request.call for claim in pool.claims()] == (["Adopt"] if adopts else [])
 
 
 @pytest.mark.slow

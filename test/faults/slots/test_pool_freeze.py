@@ -380,5 +380,5 @@ def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cl
     assert cluster.claims() == []
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: None})
     cluster.run(10)
-    assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
+    assert [claim.spec.request.call for claim in cluster.claims()] == [Call.ADOPT]
     assert [(pod.name, pod.deleting) for pod in cluster.pods()] == [("app", False)]

@@ -43,7 +43,7 @@ def create_slot_and_claim(cluster, call=Call.ADOPT):
         cluster.create_claim(call=call)
     cluster.until("claimed", cluster.claims)
     (claim,) = cluster.claims()
-    assert claim.spec.call is call
+    assert claim.spec.request.call is call
     return claim
 
 

@@ -91,8 +91,7 @@ def test_claim_columns_show_future_deadline(table):
             "metadata": {"name": "w1-7f4b9c00"},
             "spec": {
                 "slotRef": {"name": "w1"},
-                "call": "Manual",
-                "group": "rack",
+                "request": {"call": "Manual", "group": "rack"},
                 "deadlineAt": "2099-01-01T00:00:00Z",
                 "expiresAt": "2099-01-01T02:00:00Z",
             },
@@ -123,7 +122,7 @@ def test_deleting_claim_shows_time_since_deletion(api, base_path):
         "apiVersion": "infra.homecluster.dev/v2alpha1",
         "kind": "NodeClaim",
         "metadata": {"name": "w1-7f4b9c00", "finalizers": [names.FINALIZER_MACHINE]},
-        "spec": {"slotRef": {"name": "w1"}, "call": "Manual", "group": "rack"},
+        "spec": {"slotRef": {"name": "w1"}, "request": {"call": "Manual", "group": "rack"}},
     }
     api.create(claims, body)
     api.patch(f"{claims}/w1-7f4b9c00/status", {"status": {"phase": "ready"}})

@@ -22,7 +22,7 @@ POD = {"image": "busybox"}
 VALID_SPECS = {
     GROUPS: {},
     NODES: {"kubernetesNodeName": "w1", "startupPodSpec": POD, "shutdownPodSpec": POD},
-    CLAIMS: {"slotRef": {"name": "w1"}, "call": "Manual", "group": "rack"},
+    CLAIMS: {"slotRef": {"name": "w1"}, "request": {"call": "Manual", "group": "rack"}},
     RECLAIMS: {"slotRef": {"name": "w1"}},
     SCHEDULES: {"slotRef": {"name": "w1"}, "schedule": {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"]}},
 }
@@ -175,16 +175,16 @@ INVALID_CASES = [
     (GROUPS, "w1", {"bootSpacing": "11m"}, "spec.bootSpacing", '"11m"', "at most 10m"),
     (NODES, "w1", {"killIfCommands": [""]}, "spec.killIfCommands[0]", '""', "at least 1"),
     (CLAIMS, "c1", {"slotRef": {"name": "W1"}}, "spec.slotRef.name", '"W1"', "lower-case"),
-    (CLAIMS, "c1", {"call": "manual"}, "spec.call", '"manual"', '"Manual"'),
-    (CLAIMS, "c1", {"group": None}, "spec.group", "Required", "Required"),
+    (CLAIMS, "c1", {"request": {"call": "manual", "group": "rack"}}, "spec.request.call", '"manual"', '"Manual"'),
+    (CLAIMS, "c1", {"request": {"call": "Manual"}}, "spec.request.group", "Required", "Required"),
     (CLAIMS, "c1", {"deadlineAt": "tomorrow"}, "spec.deadlineAt", '"tomorrow"', "date-time"),
     (
         CLAIMS,
         "c1",
-        {"ttlSecondsAfterFinished": 60},
+        {"ttlSecondsAfterFinished": -1},
         "spec.ttlSecondsAfterFinished",
-        "60",
-        "greater than or equal to 120",
+        "-1",
+        "greater than or equal to 0",
     ),
     (CLAIMS, "c1", {"drainTimeout": "24h1s"}, "spec.drainTimeout", '"24h1s"', "at most 24h"),
     (CLAIMS, "c1", {"drainTimeout": "25h1µs"}, "spec.drainTimeout", '"25h1µs"', "at most 24h"),
@@ -192,7 +192,7 @@ INVALID_CASES = [
         (
             CLAIMS,
             "c1",
-            {"call": call, "expiresAt": "2026-12-24T18:00:00Z"},
+            {"request": {"call": call, "group": "rack"}, "expiresAt": "2026-12-24T18:00:00Z"},
             "spec.expiresAt",
             f'"{call}"',
             "remove expiresAt",
@@ -261,8 +261,8 @@ def test_server_defaults_match_model_defaults(create_valid):
     ("change", "expected_error"),
     [
         ({"slotRef": {"name": "w2"}}, "spec.slotRef is immutable: delete this claim and create a new one"),
-        ({"call": "Schedule"}, "spec.call is immutable: delete this claim and create a new one"),
-        ({"group": "other"}, "spec.group is immutable: delete this claim and create a new one"),
+        ({"request": {"call": "Schedule"}}, "spec.request.call is immutable: delete this claim and create a new one"),
+        ({"request": {"group": "other"}}, "spec.request.group is immutable: delete this claim and create a new one"),
     ],
 )
 def test_claim_slot_call_and_group_are_immutable(api, base_path, create_valid, change, expected_error):

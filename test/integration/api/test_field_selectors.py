@@ -10,7 +10,8 @@ def claims(api, base_path):
     for name, slot in CLAIMS.items():
         info = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": "NodeClaim", "metadata": {"name": name}}
         api.create(
-            f"{base_path}/nodeclaims", info | {"spec": {"slotRef": {"name": slot}, "call": "Manual", "group": "rack"}}
+            f"{base_path}/nodeclaims",
+            info | {"spec": {"slotRef": {"name": slot}, "request": {"call": "Manual", "group": "rack"}}},
         )
     return f"{base_path}/nodeclaims"
 
@@ -22,6 +23,6 @@ def test_claims_can_be_selected_by_slot_name(api, claims):
 
 
 def test_undeclared_field_selector_is_rejected(api, claims):
-    answer = api.request("GET", f"{claims}?fieldSelector=spec.group%3Drack")
+    answer = api.request("GET", f"{claims}?fieldSelector=spec.request.group%3Drack")
     assert answer.status == 400
     assert answer.json()["reason"] == "BadRequest"

@@ -161,7 +161,7 @@ class AutoscalerEnv:
             provider_id = self.provider_ids.get(slot, claim_provider_id(claim))
             ready = "False" if slot in self.not_ready else "True"
             if not any(node.name == slot for node in self.store.all(CoreNode)):
-                labels = {names.LABEL_GROUP: claim.spec.group, names.LABEL_NODE: slot}
+                labels = {names.LABEL_GROUP: claim.spec.request.group, names.LABEL_NODE: slot}
                 self.node(slot, provider_id=provider_id, ready=ready, labels=labels)
             if slot not in self.not_ready:
                 self.store.change(claim, {"status": {"phase": "ready", "nodeName": slot}})

@@ -152,7 +152,7 @@ def test_rejected_increase_backs_off_group_and_reports_cause(env):
                 NodeClaim.from_json(
                     {
                         "metadata": {"name": "by-hand", "namespace": "pool"},
-                        "spec": {"slotRef": {"name": slot.name}, "call": "Manual", "group": "lab"},
+                        "spec": {"slotRef": {"name": slot.name}, "request": {"call": "Manual", "group": "lab"}},
                     }
                 )
             ),

@@ -365,7 +365,7 @@ def test_scale_down_disabled_annotation_protects_manual_claim(env):
     env.group(slots=1)
     body = {
         "metadata": {"name": "by-hand", "namespace": "pool"},
-        "spec": {"slotRef": {"name": "lab-0"}, "call": "Manual", "group": "lab"},
+        "spec": {"slotRef": {"name": "lab-0"}, "request": {"call": "Manual", "group": "lab"}},
     }
     env.store.put(NodeClaim.from_json(body))
     env.until(env.ready_nodes)

@@ -80,9 +80,9 @@ def test_users_cannot_use_manager_credentials_or_create_adopt_claims(installed, 
     assert "spec.shutdownPodSpec.volumes[0].secretName: Forbidden" in error.message
     slot = installed.add_machine(pool, "adopted")
     error = api_error(lambda: create_claim(user_client, "adopt", slot, call="Adopt"))
-    assert re.search(r"only the operator can set spec\.call to one of .*Adopt", error.message)
+    assert re.search(r"only the operator can set spec\.request\.call to one of .*Adopt", error.message)
     manager_client = installed.client_for(MANAGER_USER)
-    assert create_claim(manager_client, "adopt", slot, call="Adopt").spec.call == "Adopt"
+    assert create_claim(manager_client, "adopt", slot, call="Adopt").spec.request.call == "Adopt"
 
 
 @pytest.mark.requirement("CLAIM-215", "FAULT-133")

@@ -15,7 +15,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.meta import ObjectMeta
-from homelab_api.v2alpha1 import SlotRef
+from homelab_api.v2alpha1 import ClaimSlotRef
 from homelab_autoscaler.claim.names import claim_provider_id
 
 
@@ -97,7 +97,7 @@ def test_refresh_drops_a_claim_that_was_deleted_without_a_watch_event(cluster):
         (claim,) = cluster.claims()
         metadata = ObjectMeta(name="ghost", namespace=cluster.pool, uid="ghost", resource_version="999999")
         (free,) = {"lab-0", "lab-1"} - {claim.slot_name}
-        spec = claim.spec.model_copy(update={"slot_ref": SlotRef(name=free)})
+        spec = claim.spec.model_copy(update={"slot_ref": ClaimSlotRef(name=free)})
         ghost = claim.model_copy(update={"metadata": metadata, "spec": spec})
         index.put(ghost, from_watch=False)
         assert provider.target() == 2
@@ -141,7 +141,7 @@ def test_simulated_autoscaler_requests_a_machine_for_a_pending_pod(cluster, admi
             autoscaler.terminate()
             assert autoscaler.wait(60) == 0
     (claim,) = cluster.claims()
-    assert claim.spec.call == "IncreaseSize"
+    assert claim.spec.request.call == "IncreaseSize"
     assert [node.name for node in cluster.admin.list(CoreNode).items] == before
 
 

@@ -104,7 +104,7 @@ def check_write(objects_by_key, before, after):
             return _check_unsuspend(objects_by_key, after.model)
     if kind == "NodeClaim" and before is not None:
         return _check_claim_write(objects_by_key, before.model, after.model if after else None)
-    if kind == "NodeClaim" and after.model.spec.call is Call.SCHEDULE:
+    if kind == "NodeClaim" and after.model.spec.request.call is Call.SCHEDULE:
         return WriteCheck(event=WriteEvent("claimed", "", after.name, after.uid))
     if kind == "ScheduledMachine" and after is not None:
         request = owners.disabled_for_request(before.model, after.model)

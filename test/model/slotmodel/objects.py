@@ -60,8 +60,7 @@ def claim(name, *, call=Call.INCREASE_SIZE, annotations=None, finalizers=(), **s
             },
             "spec": {
                 "slotRef": {"name": SLOT},
-                "call": str(call),
-                "group": "pool",
+                "request": {"call": str(call), "group": "pool"},
                 **({} if status.get("phase") == "ready" else {"deadlineAt": timestamp_ago(-BOOT_WINDOW_TICKS)}),
             },
             "status": status,

@@ -110,7 +110,7 @@ def _check_scale_down_protection(state, requesting_claims):
         or is_schedule_invalid
     ):
         return ""
-    wanted = schedules.should_claim(state) or requesting_claims[0].spec.call in {Call.MANUAL, Call.SCHEDULE}
+    wanted = schedules.should_claim(state) or requesting_claims[0].spec.request.call in {Call.MANUAL, Call.SCHEDULE}
     protected = names.ANNOTATION_SCALE_DOWN_DISABLED in node.body["metadata"]["annotations"]
     if protected and not wanted:
         return "the autoscaler may not take a machine that no user or schedule requests"

@@ -32,7 +32,7 @@ MAX_OVERRUN = GRACE_TICKS + round(SETTINGS.job_timeout / TICK)
 
 def schedule(name="hours", mode=Mode.ALWAYS, claim=None, **spec):
     """Build a ScheduledMachine that was already reconciled in an open window, optionally with its claim."""
-    ref = {"name": claim.name, "uid": claim.uid, "call": claim.body["spec"]["call"]} if claim else None
+    ref = {"name": claim.name, "uid": claim.uid, "call": claim.body["spec"]["request"]["call"]} if claim else None
     return store(
         KIND,
         {

@@ -82,8 +82,7 @@ class Builders:
                 "metadata": metadata,
                 "spec": {
                     "slotRef": {"name": slot},
-                    "call": call,
-                    "group": "pool",
+                    "request": {"call": call, "group": "pool"},
                     "requestedAt": timestamp_at(created),
                     **(spec or {}),
                 },

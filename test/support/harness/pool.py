@@ -105,7 +105,7 @@ class PoolClient:
         """Create a claim as a user would: with a chosen name and no labels or owner."""
         body = {
             "metadata": {"name": name, "namespace": self.namespace, **metadata},
-            "spec": {"slotRef": {"name": slot}, "call": "Manual", "group": "pool"},
+            "spec": {"slotRef": {"name": slot}, "request": {"call": "Manual", "group": "pool"}},
         }
         return self.client.create_json(NodeClaim, body, self.namespace)
 

@@ -9,7 +9,7 @@ API_VERSION = f"{names.GROUP}/v2alpha1"
 
 def claim_body(name, slot, call="Manual", group="pool", **fields):
     deadline = "2099-01-01T00:00:00Z"
-    spec = {"slotRef": {"name": slot}, "call": call, "group": group, "deadlineAt": deadline, **fields}
+    spec = {"slotRef": {"name": slot}, "request": {"call": call, "group": group}, "deadlineAt": deadline, **fields}
     return {"apiVersion": API_VERSION, "kind": "NodeClaim", "metadata": {"name": name}, "spec": spec}
 
 

@@ -478,11 +478,13 @@ class VirtualCluster:
         slot_object = self.client.get(Node, slot, NAMESPACE)
         return factory.create(slot_object, ClaimRequest(SOURCES[call], **request), read_at=clock.monotonic())
 
-    def create_manual_claim(self, name: str, slot: str = "m", **spec: Any) -> NodeClaim:
+    def create_manual_claim(
+        self, name: str, slot: str = "m", *, call: str = "Manual", group: str = "pool", **spec: Any
+    ) -> NodeClaim:
         """Create a claim as a user would with kubectl."""
         body = {
             "metadata": {"name": name, "namespace": NAMESPACE},
-            "spec": {"slotRef": {"name": slot}, "call": "Manual", "group": "pool", **spec},
+            "spec": {"slotRef": {"name": slot}, "request": {"call": call, "group": group}, **spec},
         }
         return self.client.create_json(NodeClaim, body, NAMESPACE)
 

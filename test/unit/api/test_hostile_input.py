@@ -148,7 +148,7 @@ def test_webhook_denies_hostile_field_with_short_response(make, field, text):
         ),
         ScheduledMachine: ScheduledMachineValidator(get_no_object, find_no_objects),
     }[kind]
-    base = {"slotRef": {"name": "m"}, "group": "pool", "call": "Manual"}
+    base = {"slotRef": {"name": "m"}, "request": {"call": "Manual", "group": "pool"}}
     response = review(handler, {"metadata": {"name": "x", "namespace": "lab"}, "spec": base | spec(HOSTILE[text])})
     status = json.loads(response)["response"]["status"]
     assert any(field in cause["field"] for cause in status["details"]["causes"])

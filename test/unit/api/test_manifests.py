@@ -65,8 +65,8 @@ def test_sample_slots_belong_to_sample_pool():
 def test_sample_claim_references_sample_slot_and_has_future_deadline():
     (claim,) = load_samples(NodeClaim)
     slot = next(slot for slot in load_samples(Node) if slot.name == claim.slot_name)
-    assert claim.spec.call is Call.MANUAL
-    assert claim.spec.group == slot.group
+    assert claim.spec.request.call is Call.MANUAL
+    assert claim.spec.request.group == slot.group
     assert claim.metadata.labels == {names.LABEL_GROUP: slot.group, names.LABEL_NODE: slot.name}
     budget = timedelta(seconds=Settings.model_construct().boot_budget)
     assert claim.spec.deadline_at - budget > datetime(2030, 1, 1, tzinfo=UTC)

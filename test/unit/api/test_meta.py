@@ -107,7 +107,7 @@ def test_condition_rejects_unknown_status():
 
 
 def test_claim_without_phase_is_pending_and_active():
-    claim = NodeClaim.from_json({"spec": {"slotRef": {"name": "s"}, "call": "Manual", "group": "g"}})
+    claim = NodeClaim.from_json({"spec": {"slotRef": {"name": "s"}, "request": {"call": "Manual", "group": "g"}}})
     assert claim.phase == "pending"
     assert claim.active
     assert claim.wants_machine
@@ -117,7 +117,10 @@ def test_claim_without_phase_is_pending_and_active():
 def test_replacement_patch_nulls_unset_fields_except_in_lists():
     condition = {"type": "Ready", "status": "True", "reason": "", "message": ""}
     status = NodeClaim.from_json(
-        {"spec": {"slotRef": {"name": "w1"}, "call": "Manual", "group": "g"}, "status": {"conditions": [condition]}}
+        {
+            "spec": {"slotRef": {"name": "w1"}, "request": {"call": "Manual", "group": "g"}},
+            "status": {"conditions": [condition]},
+        }
     ).status.to_replacement_patch()
     assert status["finishedAt"] is None
     assert status["conditions"] == [condition]

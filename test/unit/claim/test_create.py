@@ -49,7 +49,7 @@ def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, 
     assert claim.name == claim_name("w1", slot.uid, "")
     assert claim.metadata.labels == {names.LABEL_GROUP: "lab", names.LABEL_NODE: "w1"}
     assert [(owner.kind, owner.uid) for owner in claim.metadata.owner_references] == [("Node", slot.uid)]
-    assert (claim.slot_name, claim.spec.group, claim.spec.call) == ("w1", "lab", Call.INCREASE_SIZE)
+    assert (claim.slot_name, claim.spec.request.group, claim.spec.request.call) == ("w1", "lab", Call.INCREASE_SIZE)
     assert claim.spec.requested_at == clock.now()
     assert claim.spec.deadline_at == clock.now() + timedelta(minutes=20)
     assert claim.spec.max_node_provision_time == timedelta(minutes=20)

@@ -36,7 +36,7 @@ def store():
     ]:
         body = {
             "metadata": {"name": name, "namespace": namespace, "labels": {"infra.homecluster.dev/node": "another"}},
-            "spec": {"slotRef": {"name": slot}, "call": "Manual", "group": "pool"},
+            "spec": {"slotRef": {"name": slot}, "request": {"call": "Manual", "group": "pool"}},
         }
         store.put(NodeClaim.from_json(body))
     return store

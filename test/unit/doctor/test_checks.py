@@ -180,7 +180,11 @@ SLOTS = "nodes.infra.homecluster.dev"
 READY_TAINT = {"key": "example.com/agent", "effect": "NoSchedule"}
 CLAIM = {
     "metadata": {"name": "c", "namespace": "pool"},
-    "spec": {"slotRef": {"name": "one"}, "call": "Manual", "group": "rack", "requestedAt": timestamp(-500)},
+    "spec": {
+        "slotRef": {"name": "one"},
+        "request": {"call": "Manual", "group": "rack"},
+        "requestedAt": timestamp(-500),
+    },
     "status": {"readyAt": timestamp(-10)},
 }
 

@@ -18,8 +18,7 @@ RESPONSE_BODY = {
         "startupPodSpec": {"image": "a"},
         "shutdownPodSpec": {"image": "a"},
         "slotRef": {"name": "x"},
-        "call": "Manual",
-        "group": "pool",
+        "request": {"call": "Manual", "group": "pool"},
     },
     "items": [],
 }

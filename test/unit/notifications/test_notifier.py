@@ -70,7 +70,13 @@ def test_documented_events_are_sent_once_per_slot_and_day(receiver):
         for _ in range(2):
             for reason in ("ClaimFailed", *listed):
                 sender.emit(reason)
-                sender.emit(reason, "claim", kind=NodeClaim, call="Manual", group="g", slotRef={"name": "desk-2"})
+                sender.emit(
+                    reason,
+                    "claim",
+                    kind=NodeClaim,
+                    request={"call": "Manual", "group": "g"},
+                    slotRef={"name": "desk-2"},
+                )
             assert received(receiver, "reason", len(listed)) == listed
             sender.clock.step(86400)
 

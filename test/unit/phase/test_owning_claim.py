@@ -30,7 +30,7 @@ def claim(uid, phase="pending", *, age=0, deleting=False, committed=False):
                 "deletionTimestamp": START.isoformat() if deleting else None,
                 "finalizers": [names.FINALIZER_MACHINE] if committed else [],
             },
-            "spec": {"slotRef": {"name": "s"}, "call": "Manual", "group": "g"},
+            "spec": {"slotRef": {"name": "s"}, "request": {"call": "Manual", "group": "g"}},
             "status": {"phase": phase or None},
         }
     )

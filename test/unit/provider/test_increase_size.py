@@ -50,7 +50,7 @@ def test_claim_records_call_group_and_default_provision_time(env, clock):
     env.group()
     env.slots(1)
     (claim,) = env.scaler.increase("lab", 1)
-    assert (claim.spec.call, claim.spec.group) == (Call.INCREASE_SIZE, "lab")
+    assert (claim.spec.request.call, claim.spec.request.group) == (Call.INCREASE_SIZE, "lab")
     assert claim.spec.max_node_provision_time == timedelta(minutes=15)
     assert claim.spec.deadline_at == clock.now() + timedelta(minutes=15)
 

@@ -17,8 +17,7 @@ def claim(name, uid, version):
             "metadata": {"name": name, "namespace": "pool", "uid": uid, "resourceVersion": str(version)},
             "spec": {
                 "slotRef": {"name": name},
-                "group": "lab",
-                "call": "IncreaseSize",
+                "request": {"call": "IncreaseSize", "group": "lab"},
                 "requestedAt": "2026-03-04T12:00:00Z",
             },
         }

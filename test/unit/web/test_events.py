@@ -20,7 +20,7 @@ def test_slot_keeps_its_last_64_events_including_those_of_its_claims():
     for _ in range(3):
         clock.step(5)
         recorder.event(
-            make_object(NodeClaim, "c", call="Manual", group="g", slotRef={"name": "a"}),
+            make_object(NodeClaim, "c", request={"call": "Manual", "group": "g"}, slotRef={"name": "a"}),
             "Warning",
             "ClaimFailed",
             "again",

@@ -633,7 +633,7 @@ spec:
           name: Age
           type: date
         - description: 'Source of the claim.'
-          jsonPath: '.spec.call'
+          jsonPath: '.spec.request.call'
           name: Source
           priority: 1
           type: string
@@ -668,21 +668,11 @@ spec:
             spec:
               description: 'The requested machine and the limits of the request.'
               properties:
-                call:
-                  description: 'Source of the claim. Use `Manual` when you create a claim yourself. Immutable.'
-                  enum:
-                    - IncreaseSize
-                    - Manual
-                    - Schedule
-                    - Adopt
-                    - ManualPowerOn
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'spec.call is immutable: delete this claim and create a new one'
-                      reason: FieldValueForbidden
-                      rule: 'self == oldSelf'
                 deadlineAt:
-                  description: 'Deadline for the startup. Without a deadline, a startup that never begins blocks the slot indefinitely.'
+                  description: |-
+                    Deadline for the startup. The operator clears it once the claim is ready.
+
+                    Without a deadline, a startup that never begins blocks the slot indefinitely.
                   format: date-time
                   maxLength: 64
                   type: string
@@ -705,18 +695,6 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
-                group:
-                  description: 'Name of the slot''s Group. Immutable.'
-                  maxLength: 63
-                  minLength: 1
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not a valid Group name: use at most 63 lower-case letters, digits, dashes and dots'
-                      messageExpression: '''"'' + self + ''" is not a valid Group name: use at most 63 lower-case letters, digits, dashes and dots'''
-                      rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
-                    - message: 'spec.group is immutable: delete this claim and create a new one'
-                      reason: FieldValueForbidden
-                      rule: 'self == oldSelf'
                 maxNodeProvisionTime:
                   description: 'The pool''s `maxNodeProvisionTime` when the claim was created.'
                   maxLength: 32
@@ -725,20 +703,79 @@ spec:
                     - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                       messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
                       rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'must be greater than zero: omit the field to use the default'
-                      messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
-                      rule: 'type(self) != string || self.matches(''[1-9]'')'
                     - message: 'too long: use at most 87600h'
                       messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
                       rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                request:
+                  description: 'The source of the claim and its pool.'
+                  properties:
+                    call:
+                      description: 'Source of the claim. Use `Manual` to keep the machine on until you delete the claim. Immutable.'
+                      enum:
+                        - IncreaseSize
+                        - Manual
+                        - Schedule
+                        - Adopt
+                        - ManualPowerOn
+                        - DeleteNodes
+                        - DecreaseTargetSize
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'spec.request.call is immutable: delete this claim and create a new one'
+                          reason: FieldValueForbidden
+                          rule: 'self == oldSelf'
+                    delta:
+                      description: 'How many machines Cluster Autoscaler requested in the same call. Informational: a claim is for one machine.'
+                      format: int64
+                      type: integer
+                    group:
+                      description: 'Name of the slot''s Group. Immutable.'
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid Group name: use at most 63 lower-case letters, digits, dashes and dots'
+                          messageExpression: '''"'' + self + ''" is not a valid Group name: use at most 63 lower-case letters, digits, dashes and dots'''
+                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                        - message: 'spec.request.group is immutable: delete this claim and create a new one'
+                          reason: FieldValueForbidden
+                          rule: 'self == oldSelf'
+                    nodes:
+                      description: 'The nodes that a `DeleteNodes` call named. Informational.'
+                      items:
+                        maxLength: 253
+                        type: string
+                      maxItems: 1000
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  required:
+                    - call
+                    - group
+                  type: object
                 requestedAt:
                   description: 'When the machine was requested.'
                   format: date-time
                   maxLength: 64
                   type: string
+                requestedBy:
+                  description: 'Who requested the machine, as free text. It is only displayed.'
+                  maxLength: 256
+                  type: string
                 slotRef:
                   description: 'The requested slot. Immutable.'
                   properties:
+                    apiVersion:
+                      description: 'API group and version of the slot. The version is ignored.'
+                      maxLength: 253
+                      type: string
+                    fieldPath:
+                      description: Ignored.
+                      maxLength: 253
+                      type: string
+                    kind:
+                      description: 'Must be `Node`.'
+                      maxLength: 253
+                      type: string
                     name:
                       description: 'Name of a slot in the same namespace.'
                       maxLength: 253
@@ -748,6 +785,18 @@ spec:
                         - message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
                           messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'''
                           rule: 'self.size() <= 40 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
+                    namespace:
+                      description: 'Must be the claim''s namespace.'
+                      maxLength: 253
+                      type: string
+                    resourceVersion:
+                      description: Ignored.
+                      maxLength: 253
+                      type: string
+                    uid:
+                      description: 'UID of the slot.'
+                      maxLength: 253
+                      type: string
                   required:
                     - name
                   type: object
@@ -757,22 +806,21 @@ spec:
                       rule: 'self == oldSelf'
                 ttlSecondsAfterFinished:
                   default: 3600
-                  description: 'Seconds for which the finished claim is kept.'
+                  description: 'Seconds for which the finished claim is kept. The operator keeps it for at least 120 seconds.'
                   format: int64
-                  maximum: 31536000
-                  minimum: 120
+                  maximum: 2147483647
+                  minimum: 0
                   type: integer
               required:
                 - slotRef
-                - call
-                - group
+                - request
               type: object
               x-kubernetes-validations:
                 - fieldPath: '.expiresAt'
-                  message: 'spec.expiresAt is only allowed if spec.call is Manual: remove expiresAt'
-                  messageExpression: '''spec.expiresAt is only allowed if spec.call is "Manual", not "'' + self.call + ''": remove expiresAt'''
+                  message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
+                  messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call + ''": remove expiresAt'''
                   reason: FieldValueForbidden
-                  rule: '!has(self.expiresAt) || self.call in [''Manual'', ''ManualPowerOn'']'
+                  rule: '!has(self.expiresAt) || self.request.call in [''Manual'', ''ManualPowerOn'']'
             status:
               default:
                 observedGeneration: -1
@@ -911,6 +959,8 @@ spec:
                     - Superseded
                     - SlotDeleted
                     - EmergencyReclaim
+                    - ShutdownJobFailed
+                    - ShutdownJobTimeout
                     - NodeDeleted
                     - CancelledByDecreaseTargetSize
                     - DeletedByHand
@@ -6034,6 +6084,8 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - DeleteNodes
+                        - DecreaseTargetSize
                       type: string
                     deadlineAt:
                       description: 'Startup deadline, if the machine never became ready.'
@@ -6104,6 +6156,8 @@ spec:
                         - Superseded
                         - SlotDeleted
                         - EmergencyReclaim
+                        - ShutdownJobFailed
+                        - ShutdownJobTimeout
                         - NodeDeleted
                         - CancelledByDecreaseTargetSize
                         - DeletedByHand
@@ -7025,6 +7079,8 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - DeleteNodes
+                        - DecreaseTargetSize
                       type: string
                     name:
                       description: 'Name of the claim.'
@@ -7773,6 +7829,8 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - DeleteNodes
+                        - DecreaseTargetSize
                       type: string
                     name:
                       description: 'Name of the claim.'

@@ -46,7 +46,7 @@ def _summary(kind: str, body: JsonObject | None) -> str:
     spec, status = body.get("spec") or {}, body.get("status") or {}
     if kind == "claim":
         ending = annotations(body).get(names.ANNOTATION_END_REASON) if is_deleting(body) else status.get("reason")
-        parts = [spec.get("call"), phase(body) or "pending", ending]
+        parts = [spec["request"]["call"], phase(body) or "pending", ending]
     elif kind == "reclaim":
         parts = [spec.get("source")]
     elif kind == "node":

@@ -33,7 +33,7 @@ def claim(phase="booting", *, committed=True, **status):
     return NodeClaim.from_json(
         {
             "metadata": {"name": "c", "uid": "uid-c", "finalizers": finalizers},
-            "spec": {"slotRef": {"name": "a"}, "call": "Manual", "group": "rack"},
+            "spec": {"slotRef": {"name": "a"}, "request": {"call": "Manual", "group": "rack"}},
             "status": {"phase": phase, **status},
         }
     )

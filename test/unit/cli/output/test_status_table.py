@@ -51,7 +51,7 @@ def claim(phase, *, name="rack-1-0a", call="IncreaseSize", created=NOW, conditio
                 "uid": f"uid-{name}",
                 "creationTimestamp": created.isoformat(),
             },
-            "spec": {"slotRef": {"name": "rack-1"}, "call": call, "group": "rack", **spec},
+            "spec": {"slotRef": {"name": "rack-1"}, "request": {"call": call, "group": "rack"}, **spec},
             "status": {"phase": phase, "conditions": list(conditions)},
         }
     )

@@ -18,7 +18,7 @@ from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
 from homelab_autoscaler.runtime.errors import TransportError
 
-CLAIM_SPEC = {"slotRef": {"name": "m"}, "call": "Manual", "group": "pool"}
+CLAIM_SPEC = {"slotRef": {"name": "m"}, "request": {"call": "Manual", "group": "pool"}}
 RAW = "<raw>"
 """A string that `encode` replaces with raw JSON."""
 
