@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Annotated, Final, TypeAlias
 
+from pydantic import BeforeValidator
+
 
 @dataclass(frozen=True, slots=True)
 class CelRule:
@@ -86,6 +88,11 @@ class SchemaFrom:
 @dataclass(frozen=True, slots=True)
 class AnyObject:
     """Accepts any object and stores it unchanged (`x-kubernetes-preserve-unknown-fields`)."""
+
+
+@dataclass(frozen=True, slots=True)
+class IntOrString:
+    """Also accepts an integer for a string field (`x-kubernetes-int-or-string`)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,26 +197,56 @@ LabelKey: TypeAlias = Annotated[
         "'\"' + self + '\" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'",
     ),
 ]
-_KEY_RULE: Final = CelRule(
-    f"self.all(key, {_is_key('key')})",
-    "keys must be NAME or DOMAIN/NAME, such as example.com/rack",
-    f"'\"' + self.filter(key, !({_is_key('key')}))[0] + '\" is not a valid key: use NAME or DOMAIN/NAME, such as "
-    "example.com/rack'",
-)
 
-Labels: TypeAlias = Annotated[dict[str, LabelValue], Bounds(max_properties=64), _KEY_RULE]
 
+def _key_rule(key: str = "key") -> CelRule:
+    """Return the rule for the keys of a map. `key` is the CEL expression to check, given the variable `key`."""
+    return CelRule(
+        f"self.all(key, {_is_key(key)})",
+        "keys must be NAME or DOMAIN/NAME, such as example.com/rack",
+        f"'\"' + self.filter(key, !({_is_key(key)}))[0] + '\" is not a valid key: use NAME or DOMAIN/NAME, such as "
+        "example.com/rack'",
+    )
+
+
+Labels: TypeAlias = Annotated[dict[str, LabelValue], Bounds(max_properties=64), _key_rule()]
+MAX_ANNOTATIONS_SIZE: Final = 256 * 1024
+"""The limit that Kubernetes sets for all annotation keys and values of an object, in bytes."""
+Annotations: TypeAlias = Annotated[
+    dict[str, Annotated[str, Bounds(max_length=MAX_ANNOTATIONS_SIZE)]],
+    Bounds(max_properties=64),
+    _key_rule("key.lowerAscii()"),  # Unlike a label key, an annotation key may have capitals in its domain.
+    CelRule(
+        f"self.map(key, size(key) + size(self[key])).sum() <= {MAX_ANNOTATIONS_SIZE}",
+        "the annotations exceed 256 KiB in total: shorten or remove some",
+    ),
+]
+
+_QUANTITY_FIX: Final = 'use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
 Quantity: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=32),
     _pattern_rule(
-        "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$",
-        "a quantity",
-        'use a number with an optional unit and no space, such as "16", "500m" or "32Gi"',
+        "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$", "a quantity", _QUANTITY_FIX
     ),
 ]
-Quantities: TypeAlias = Annotated[dict[str, Quantity], Bounds(max_properties=32), _KEY_RULE]
+Quantities: TypeAlias = Annotated[dict[str, Quantity], Bounds(max_properties=32), _key_rule()]
 """A map from resource name to quantity string, for example `cpu: "16"`."""
+_IntOrQuantity: TypeAlias = Annotated[
+    str,
+    BeforeValidator(lambda value: str(value) if type(value) is int else value),
+    IntOrString(),
+    Bounds(max_length=32),
+    CelRule(
+        # `==` for the type, or `startsWith` for the minus sign, would exceed the cost limit.
+        "type(self) in [int] ? self >= 0 : isQuantity(self) && (self < '-' || self >= '.')",
+        f"not a quantity: {_QUANTITY_FIX}",
+        f"'\"' + string(self) + '\" is not a quantity: {_QUANTITY_FIX}'",
+    ),
+]
+# The API server's cost estimate ignores the length of an int-or-string, which rules out a pattern or more entries.
+ResourceList: TypeAlias = Annotated[dict[str, _IntOrQuantity], Bounds(max_properties=30), _key_rule()]
+"""Like `Quantities`, but a whole number needs no quotes, as in the built-in kinds."""
 
 Fraction: TypeAlias = Annotated[
     str,

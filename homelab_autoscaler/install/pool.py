@@ -95,7 +95,7 @@ def slot_manifest(node: CoreNode, name: str, group: str, namespace: str, power: 
         "apiVersion": Node.resource.api_version,
         "kind": Node.resource.kind,
         "metadata": {"name": name, "namespace": namespace, "labels": {names.LABEL_GROUP: group}},
-        "spec": {"kubernetesNodeName": node.name, "capacity": capacity, "power": power},
+        "spec": {"kubernetesNodeName": node.name, "nodeCapacity": capacity, "power": power},
     }
 
 

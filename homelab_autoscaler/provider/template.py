@@ -100,7 +100,7 @@ def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
         return None
     return (
         f"the {' and '.join(missing)} capacity of the pool's machines is unknown, so Cluster Autoscaler cannot scale "
-        "up while all of them are off. Set spec.template.capacity on the Group, or spec.capacity on every slot"
+        "up while all of them are off. Set spec.template.capacity on the Group, or spec.nodeCapacity on every slot"
     )
 
 
@@ -121,7 +121,7 @@ def _capacity_and_allocatable(
 ) -> tuple[dict[str, str], dict[str, str]]:
     # A record is better than a registered node, which lacks the resources of device plugins just after a boot.
     remembered = _minimum_resources([record.allocatable for record in _remembered(slots) if record.allocatable])
-    from_slots = _minimum_resources([slot.spec.capacity for slot in slots if slot.spec.capacity])
+    from_slots = _minimum_resources([slot.spec.node_capacity for slot in slots if slot.spec.node_capacity])
     configured = group.spec.template
     sources = [  # (capacity, allocatable), from the lowest priority to the highest
         (

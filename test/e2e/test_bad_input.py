@@ -49,10 +49,10 @@ def create_slot(lab, wait_until):
 
 
 def test_invalid_quantity_is_rejected(lab):
-    rejected = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(slot("odd", capacity={"cpu": "16 cores"})))
+    rejected = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(slot("odd", nodeCapacity={"cpu": "16 cores"})))
 
     assert rejected.returncode == 1
-    assert "spec.capacity" in rejected.stderr
+    assert "spec.nodeCapacity" in rejected.stderr
     assert "16 cores" in rejected.stderr
     assert lab.get("slot", "odd") is None
 

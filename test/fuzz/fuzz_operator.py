@@ -218,7 +218,7 @@ def grpc_request(data):
     request = getattr(pb, method.input_type.name).FromString(data[1:])
     clock, index = _clock(), PoolIndex()
     store = MemoryStore(clock)
-    pricing = {"pricing": {"hourlyRate": "0.1", "podRate": "0.01"}, "capacity": {"cpu": "4", "memory": "8Gi"}}
+    pricing = {"pricing": {"hourlyRate": "0.1", "podRate": "0.01"}, "nodeCapacity": {"cpu": "4", "memory": "8Gi"}}
     for obj in (make.group(scaleDownUnneededTime="5m"), make.slot(spec=pricing)):
         index.put(store.create(obj))
     state = PoolState(index, clock, _SETTINGS, "lab")

@@ -25,6 +25,7 @@ from homelab_api.schema import (
     Bounds,
     CelRule,
     ExplicitDefault,
+    IntOrString,
     ListType,
     NotInCrd,
     Nullable,
@@ -41,6 +42,7 @@ _DEFAULT_MAX_LENGTH: Final = 1024
 _MARKERS: Final = (
     AnyObject,
     Bounds,
+    IntOrString,
     ListType,
     NotInCrd,
     Nullable,
@@ -161,6 +163,9 @@ def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: b
             case OneOf():
                 schema["enum"] = [str(value) for value in marker.values]
                 schema.pop("maxLength", None)
+            case IntOrString():
+                del schema["type"]
+                schema["x-kubernetes-int-or-string"] = True
             case Nullable():
                 schema["nullable"] = True
             case ListType():

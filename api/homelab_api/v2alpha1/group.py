@@ -109,7 +109,7 @@ class GroupSpec(Spec):
     node_taints: Taints = Field(default_factory=list)
     """Taints added to every node of the pool when it is ready."""
     node_labels: Labels = Field(default_factory=dict)
-    """Labels added to every node of the pool."""
+    """Labels kept on every node of the pool."""
     min_size: Size = 0
     """Minimum number of machines that Cluster Autoscaler keeps requested."""
     max_size: Size | None = None
@@ -117,7 +117,7 @@ class GroupSpec(Spec):
     boot_spacing: Annotated[Duration | None, max_duration("10m")] = None
     """Minimum time between two startups in the pool, at most 10m. By default, machines start simultaneously."""
     template: NodeTemplate | None = None
-    """Describes the pool's nodes to Cluster Autoscaler. To scale up from zero, set this or each slot's `capacity`."""
+    """Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity` on slots."""
     drain: Drain = Field(default_factory=Drain)
     """How a node is drained before its machine is powered off."""
     energy: Tariff | None = None

@@ -13,7 +13,18 @@ from homelab_api import names
 from homelab_api.driver_catalog import TWO_WAY_DRIVERS
 from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import Bounds, CelRule, DnsLabel, DnsSubdomain, Labels, ListType, Quantities, Rate, SchemaFrom
+from homelab_api.schema import (
+    Annotations,
+    Bounds,
+    CelRule,
+    DnsLabel,
+    DnsSubdomain,
+    Labels,
+    ListType,
+    Rate,
+    ResourceList,
+    SchemaFrom,
+)
 from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, SlotEnergy
 from homelab_api.v2alpha1.enums import (
     Call,
@@ -105,14 +116,16 @@ class SlotSpec(Spec):
     """Estimated power consumption, for the energy report."""
     circuit: Circuit | None = None
     """Electrical circuit of the machine. Limits simultaneous startups to reduce inrush current."""
-    capacity: Quantities = Field(default_factory=dict)
-    """Resources of this machine, if they differ from the pool's template."""
+    node_capacity: ResourceList = Field(default_factory=dict)
+    """Allocatable resources of this machine. Each one overrides what its node reports in the pool's template."""
     node_labels: Labels = Field(default_factory=dict)
-    """Labels added to this machine's node, in addition to the pool's."""
+    """Labels kept on this machine's node, in addition to the pool's."""
+    node_annotations: Annotations = Field(default_factory=dict)
+    """Annotations kept on this machine's node."""
     node_taints: Taints = Field(default_factory=list)
     """Taints added to this machine's node, in addition to the pool's."""
     taints_to_remove: Taints = Field(default_factory=list)
-    """Taints removed from the node when it is ready."""
+    """Taints to leave out of the pool's template, matched by key. They are not removed from the node."""
     kill_if_commands: Annotated[
         list[Annotated[str, Bounds(min_length=1, max_length=256)]], ListType("set"), Bounds(max_items=64)
     ] = Field(default_factory=list)

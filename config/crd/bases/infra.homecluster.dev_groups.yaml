@@ -213,7 +213,7 @@ spec:
                 - effect
                 maxItems: 32
               nodeLabels:
-                description: Labels added to every node of the pool.
+                description: Labels kept on every node of the pool.
                 type: object
                 additionalProperties:
                   type: string
@@ -260,8 +260,8 @@ spec:
                   message: 'too long: use at most 10m'
                   messageExpression: '''"'' + string(self) + ''" is too long: use at most 10m'''
               template:
-                description: Describes the pool's nodes to Cluster Autoscaler. To scale up from zero, set this or
-                  each slot's `capacity`.
+                description: Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity`
+                  on slots.
                 type: object
                 properties:
                   capacity:

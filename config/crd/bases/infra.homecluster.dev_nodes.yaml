@@ -5142,20 +5142,20 @@ spec:
                     default: 1
                 required:
                 - name
-              capacity:
-                description: Resources of this machine, if they differ from the pool's template.
+              nodeCapacity:
+                description: Allocatable resources of this machine. Each one overrides what its node reports in
+                  the pool's template.
                 type: object
                 additionalProperties:
-                  type: string
                   maxLength: 32
-                  minLength: 1
+                  x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                  - rule: self.matches('^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$')
+                  - rule: 'type(self) in [int] ? self >= 0 : isQuantity(self) && (self < ''-'' || self >= ''.'')'
                     message: 'not a quantity: use a number with an optional unit and no space, such as "16", "500m"
                       or "32Gi"'
-                    messageExpression: '''"'' + self + ''" is not a quantity: use a number with an optional unit
-                      and no space, such as "16", "500m" or "32Gi"'''
-                maxProperties: 32
+                    messageExpression: '''"'' + string(self) + ''" is not a quantity: use a number with an optional
+                      unit and no space, such as "16", "500m" or "32Gi"'''
+                maxProperties: 30
                 x-kubernetes-validations:
                 - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
                     && key.matches('^([^/]{1,253}/)?[^/]*$'))
@@ -5164,7 +5164,7 @@ spec:
                     && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME,
                     such as example.com/rack'''
               nodeLabels:
-                description: Labels added to this machine's node, in addition to the pool's.
+                description: Labels kept on this machine's node, in addition to the pool's.
                 type: object
                 additionalProperties:
                   type: string
@@ -5183,6 +5183,22 @@ spec:
                   messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'')
                     && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME,
                     such as example.com/rack'''
+              nodeAnnotations:
+                description: Annotations kept on this machine's node.
+                type: object
+                additionalProperties:
+                  type: string
+                  maxLength: 262144
+                maxProperties: 64
+                x-kubernetes-validations:
+                - rule: self.all(key, key.lowerAscii().matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                    && key.lowerAscii().matches('^([^/]{1,253}/)?[^/]*$'))
+                  message: keys must be NAME or DOMAIN/NAME, such as example.com/rack
+                  messageExpression: '''"'' + self.filter(key, !(key.lowerAscii().matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'')
+                    && key.lowerAscii().matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME
+                    or DOMAIN/NAME, such as example.com/rack'''
+                - rule: self.map(key, size(key) + size(self[key])).sum() <= 262144
+                  message: 'the annotations exceed 256 KiB in total: shorten or remove some'
               nodeTaints:
                 description: Taints added to this machine's node, in addition to the pool's.
                 type: array
@@ -5226,7 +5242,8 @@ spec:
                 - effect
                 maxItems: 32
               taintsToRemove:
-                description: Taints removed from the node when it is ready.
+                description: Taints to leave out of the pool's template, matched by key. They are not removed from
+                  the node.
                 type: array
                 items:
                   type: object

@@ -57,8 +57,11 @@ def resources(limits, requests=None):
 INVALID_CASES = [
     # Columns: plural, name, change to a valid spec, then the field, value and fix expected in the error.
     (GROUPS, "w1", {"template": {"capacity": {"cpu": "16 cores"}}}, "spec.template.capacity", '"16 cores"', '"500m"'),
-    (NODES, "w1", {"capacity": {"memory": "32 GB"}}, "spec.capacity", '"32 GB"', '"32Gi"'),
-    (NODES, "w1", {"capacity": {"cpu": 16}}, "spec.capacity", "integer", "string"),
+    (NODES, "w1", {"nodeCapacity": {"memory": "32 GB"}}, "spec.nodeCapacity", '"32 GB"', '"32Gi"'),
+    (NODES, "w1", {"nodeCapacity": {"cpu": -16}}, "spec.nodeCapacity", '"-16"', '"500m"'),
+    (NODES, "w1", {"nodeCapacity": {"cpu": "-1m"}}, "spec.nodeCapacity", '"-1m"', '"500m"'),
+    (NODES, "w1", {"nodeAnnotations": {"my note": ""}}, "spec.nodeAnnotations", '"my note"', "DOMAIN/NAME"),
+    (NODES, "w1", {"nodeAnnotations": dict.fromkeys("ab", "x" * 2**17)}, "spec.nodeAnnotations", "256 KiB", "shorten"),
     (GROUPS, "w1", {"scaleDownUnneededTime": "10"}, "spec.scaleDownUnneededTime", '"10"', "90s or 12m10s"),
     (GROUPS, "w1", {"scaleDownUnneededTime": 10}, "spec.scaleDownUnneededTime", '"10"', "90s or 12m10s"),
     (GROUPS, "w1", {"drain": {"timeout": "5 minutes"}}, "spec.drain.timeout", '"5 minutes"', "90s or 12m10s"),
@@ -247,6 +250,12 @@ def test_minimal_object_is_accepted_and_parsed(create_valid, plural):
     read = kind.from_json(create_valid(plural, "w1"))
     assert read.name == "w1"
     assert read.to_json()["kind"] == kind.resource.kind
+
+
+def test_slot_accepts_an_unquoted_quantity_and_capitals_in_an_annotation_key(create_valid):
+    stored = create_valid(NODES, "w1", {"nodeCapacity": {"cpu": 16}, "nodeAnnotations": {"Example.com/Note": "a b"}})
+    spec = Node.from_json(stored).spec
+    assert (spec.node_capacity, spec.node_annotations) == ({"cpu": "16"}, {"Example.com/Note": "a b"})
 
 
 @pytest.mark.requirement("CLAIM-230")

@@ -97,7 +97,7 @@ def test_ready_node_with_not_ready_taint_counts_as_upcoming(env):
 
 def test_slot_capacity_is_used_without_template(env):
     env.group(template=None)
-    env.slot("a", capacity={"cpu": "8", "memory": "16Gi"})
+    env.slot("a", nodeCapacity={"cpu": "8", "memory": "16Gi"})
     env.pod("6")
     env.tick(loops=2)
     assert env.requested_slots() == ["a"]

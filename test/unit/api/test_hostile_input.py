@@ -96,7 +96,7 @@ def test_hostile_annotation_is_treated_as_unreadable(make, text):
 @hostile
 def test_hostile_quantity_from_a_kubelet_is_left_out(text):
     node = CoreNode.from_json({"metadata": {"name": "n"}, "status": {"allocatable": {"cpu": text}}})
-    assert slot_manifest(node, "n", "pool", "lab", power={})["spec"]["capacity"] == {}
+    assert slot_manifest(node, "n", "pool", "lab", power={})["spec"]["nodeCapacity"] == {}
 
 
 def review(handler, body):

@@ -22,7 +22,7 @@ def node(name, labels=(), provider="", cpu="8", gpus="1", taints=()):
 def test_slot_has_every_resource_that_the_node_offers():
     slot = Node.from_json(slot_manifest(node("w1.lan"), "w1", "rack", "pool", power={}))
     assert (slot.group, slot.spec.kubernetes_node_name) == ("rack", "w1.lan")
-    assert slot.spec.capacity == {"cpu": "8", "nvidia.com/gpu": "1"}
+    assert slot.spec.node_capacity == {"cpu": "8", "nvidia.com/gpu": "1"}
 
 
 @pytest.mark.parametrize(("architectures", "labels"), [(["arm64", "arm64"], {ARCH: "arm64"}), (["arm64", "amd64"], {})])

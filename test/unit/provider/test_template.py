@@ -29,15 +29,15 @@ def test_resources_come_from_the_group_template():
 
 def test_minimum_slot_capacity_is_used_without_a_group_template(make_slot):
     slots = [
-        make_slot("a", capacity={"cpu": "8", "memory": "16Gi", "nvidia.com/gpu": "1"}),
-        make_slot("b", capacity={"cpu": "4500m", "memory": "32G"}),
+        make_slot("a", nodeCapacity={"cpu": "8", "memory": "16Gi", "nvidia.com/gpu": "1"}),
+        make_slot("b", nodeCapacity={"cpu": "4500m", "memory": "32G"}),
     ]
     node = template_node(group(), slots, [])
     assert amounts(node.status.allocatable) == {"cpu": "4500m", "memory": "16Gi", "pods": "110"}
 
 
 def test_slots_without_a_capacity_are_ignored(make_slot):
-    node = template_node(group(), [make_slot("a"), make_slot("b", capacity={"cpu": "8", "memory": "16Gi"})], [])
+    node = template_node(group(), [make_slot("a"), make_slot("b", nodeCapacity={"cpu": "8", "memory": "16Gi"})], [])
     assert amounts(node.status.allocatable)["cpu"] == "8"
 
 
@@ -56,7 +56,7 @@ def test_template_without_any_source_is_valid_with_zero_resources():
 
 
 def test_pods_are_always_allocatable(make_slot):
-    node = template_node(group(), [make_slot("a", capacity={"cpu": "4", "memory": "8Gi"})], [])
+    node = template_node(group(), [make_slot("a", nodeCapacity={"cpu": "4", "memory": "8Gi"})], [])
     assert node.status.allocatable["pods"].string == "110"
 
 
@@ -180,5 +180,5 @@ def test_remembered_nodes_supply_what_the_specs_leave_out(make_slot):
 
 @pytest.mark.requirement("NODEMETA-13")
 def test_gpu_listed_on_slots_gives_a_gpu_label(make_slot):
-    slot = remembering(make_slot, "a", {"labels": {"gpu": "yes"}}, capacity={"nvidia.com/gpu": "1"})
+    slot = remembering(make_slot, "a", {"labels": {"gpu": "yes"}}, nodeCapacity={"nvidia.com/gpu": "1"})
     assert gpu_label([template_node(group(), [slot], [])]) == "gpu"

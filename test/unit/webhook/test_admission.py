@@ -246,7 +246,7 @@ def test_pool_without_capacity_gives_warning(make):
     assert "spec.template.capacity" in result
     (result,) = admission(review(make.group(template={"capacity": {"cpu": "4"}}))).warnings
     assert "the memory capacity" in result
-    sized = [make.slot(spec={"capacity": {"cpu": "4", "memory": "8Gi"}})]
+    sized = [make.slot(spec={"nodeCapacity": {"cpu": "4", "memory": "8Gi"}})]
     assert not GroupValidator(lambda ns, n: sized)(review(make.group())).warnings
     assert not admission(review(make.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}}))).warnings
 

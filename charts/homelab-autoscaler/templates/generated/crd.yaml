@@ -212,7 +212,7 @@ spec:
                       - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'''
                         rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
-                  description: 'Labels added to every node of the pool.'
+                  description: 'Labels kept on every node of the pool.'
                   maxProperties: 64
                   type: object
                   x-kubernetes-validations:
@@ -353,7 +353,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a fraction: use a quoted decimal number from 0 to 1, such as "0.5"'''
                       rule: 'self.matches(''^(0([.][0-9]+)?|1([.]0+)?)$'')'
                 template:
-                  description: 'Describes the pool''s nodes to Cluster Autoscaler. To scale up from zero, set this or each slot''s `capacity`.'
+                  description: 'Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity` on slots.'
                   properties:
                     allocatable:
                       additionalProperties:
@@ -1279,22 +1279,6 @@ spec:
                 allowControlPlane:
                   description: 'Manage the node even if it has a control plane role or runs the operator. The installation must allow this.'
                   type: boolean
-                capacity:
-                  additionalProperties:
-                    maxLength: 32
-                    minLength: 1
-                    type: string
-                    x-kubernetes-validations:
-                      - message: 'not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
-                        messageExpression: '''"'' + self + ''" is not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'''
-                        rule: 'self.matches(''^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$'')'
-                  description: 'Resources of this machine, if they differ from the pool''s template.'
-                  maxProperties: 32
-                  type: object
-                  x-kubernetes-validations:
-                    - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
-                      messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
-                      rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                 circuit:
                   description: 'Electrical circuit of the machine. Limits simultaneous startups to reduce inrush current.'
                   properties:
@@ -1335,6 +1319,34 @@ spec:
                     - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                       rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                nodeAnnotations:
+                  additionalProperties:
+                    maxLength: 262144
+                    type: string
+                  description: 'Annotations kept on this machine''s node.'
+                  maxProperties: 64
+                  type: object
+                  x-kubernetes-validations:
+                    - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
+                      messageExpression: '''"'' + self.filter(key, !(key.lowerAscii().matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.lowerAscii().matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
+                      rule: 'self.all(key, key.lowerAscii().matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.lowerAscii().matches(''^([^/]{1,253}/)?[^/]*$''))'
+                    - message: 'the annotations exceed 256 KiB in total: shorten or remove some'
+                      rule: 'self.map(key, size(key) + size(self[key])).sum() <= 262144'
+                nodeCapacity:
+                  additionalProperties:
+                    maxLength: 32
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                      - message: 'not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'
+                        messageExpression: '''"'' + string(self) + ''" is not a quantity: use a number with an optional unit and no space, such as "16", "500m" or "32Gi"'''
+                        rule: 'type(self) in [int] ? self >= 0 : isQuantity(self) && (self < ''-'' || self >= ''.'')'
+                  description: 'Allocatable resources of this machine. Each one overrides what its node reports in the pool''s template.'
+                  maxProperties: 30
+                  type: object
+                  x-kubernetes-validations:
+                    - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
+                      messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
+                      rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                 nodeLabels:
                   additionalProperties:
                     maxLength: 63
@@ -1343,7 +1355,7 @@ spec:
                       - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'''
                         rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
-                  description: 'Labels added to this machine''s node, in addition to the pool''s.'
+                  description: 'Labels kept on this machine''s node, in addition to the pool''s.'
                   maxProperties: 64
                   type: object
                   x-kubernetes-validations:
@@ -5694,7 +5706,7 @@ spec:
                     - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                       rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
                 taintsToRemove:
-                  description: 'Taints removed from the node when it is ready.'
+                  description: 'Taints to leave out of the pool''s template, matched by key. They are not removed from the node.'
                   items:
                     properties:
                       effect:
