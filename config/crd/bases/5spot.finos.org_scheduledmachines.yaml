@@ -199,6 +199,31 @@ spec:
                 type: string
                 maxLength: 63
                 minLength: 1
+              kubeconfigSecretRef:
+                description: Kubeconfig of the cluster that the machine joins. Defaults to the Secret `<clusterName>-kubeconfig`,
+                  if any.
+                type: object
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
+                  key:
+                    description: Key of the kubeconfig in the Secret.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    default: value
+                required:
+                - name
+                nullable: true
               bootstrapSpec:
                 description: The Cluster API bootstrap config to create for the machine.
                 type: object
@@ -503,6 +528,23 @@ spec:
                     maxLength: 316
                 required:
                 - name
+              workloadCluster:
+                description: The cluster of the machine's node, unless that is the cluster in which the operator
+                  runs.
+                type: object
+                properties:
+                  secretName:
+                    description: Name of the Secret with the cluster's kubeconfig.
+                    type: string
+                    maxLength: 316
+                  serverHash:
+                    description: Hash of the API server's address. It shows whether a changed kubeconfig still refers
+                      to the same cluster.
+                    type: string
+                    maxLength: 316
+                required:
+                - secretName
+                - serverHash
               providerID:
                 description: Provider ID of the machine.
                 type: string
@@ -978,6 +1020,31 @@ spec:
                 type: string
                 maxLength: 63
                 minLength: 1
+              kubeconfigSecretRef:
+                description: Kubeconfig of the cluster that the machine joins. Defaults to the Secret `<clusterName>-kubeconfig`,
+                  if any.
+                type: object
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
+                  key:
+                    description: Key of the kubeconfig in the Secret.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    default: value
+                required:
+                - name
+                nullable: true
               bootstrapSpec:
                 description: The Cluster API bootstrap config to create for the machine.
                 type: object
@@ -1282,6 +1349,23 @@ spec:
                     maxLength: 316
                 required:
                 - name
+              workloadCluster:
+                description: The cluster of the machine's node, unless that is the cluster in which the operator
+                  runs.
+                type: object
+                properties:
+                  secretName:
+                    description: Name of the Secret with the cluster's kubeconfig.
+                    type: string
+                    maxLength: 316
+                  serverHash:
+                    description: Hash of the API server's address. It shows whether a changed kubeconfig still refers
+                      to the same cluster.
+                    type: string
+                    maxLength: 316
+                required:
+                - secretName
+                - serverHash
               providerID:
                 description: Provider ID of the machine.
                 type: string

@@ -17,6 +17,7 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ClaimRef,
     EmbeddedMetadata,
     EmbeddedObject,
+    KubeconfigSecretRef,
     MachineTemplate,
     NodeTaint,
     ObjectRef,
@@ -28,6 +29,7 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ScheduleException,
     SpotScheduleStatus,
     TimeWindow,
+    WorkloadClusterRef,
     enabled_patch,
 )
 
@@ -48,6 +50,7 @@ __all__ = [
     "EmbeddedMetadata",
     "EmbeddedObject",
     "EnabledField",
+    "KubeconfigSecretRef",
     "MachineCondition",
     "MachinePhase",
     "MachineReason",
@@ -63,5 +66,6 @@ __all__ = [
     "ScheduledMachineStatus",
     "SpotScheduleStatus",
     "TimeWindow",
+    "WorkloadClusterRef",
     "enabled_patch",
 ]

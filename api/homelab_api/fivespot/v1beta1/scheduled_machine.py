@@ -197,6 +197,15 @@ class KataConfig(KubeModel):
     """The systemd unit that 5-Spot restarts."""
 
 
+class KubeconfigSecretRef(KubeModel):
+    """A reference to a kubeconfig in a Secret in the namespace of the ScheduledMachine."""
+
+    name: DnsSubdomain
+    """Name of the Secret."""
+    key: Annotated[str, Bounds(min_length=1, max_length=253)] = "value"
+    """Key of the kubeconfig in the Secret."""
+
+
 class NodeTaint(KubeModel):
     """A taint for the machine's node."""
 
@@ -245,6 +254,8 @@ class ScheduledMachineSpec(Spec):
     """Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it."""
     cluster_name: Annotated[str | None, Bounds(min_length=1, max_length=63)] = None
     """The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`."""
+    kubeconfig_secret_ref: Annotated[KubeconfigSecretRef | None, Nullable()] = None
+    """Kubeconfig of the cluster that the machine joins. Defaults to the Secret `<clusterName>-kubeconfig`, if any."""
     bootstrap_spec: EmbeddedObject | None = None
     """The Cluster API bootstrap config to create for the machine."""
     infrastructure_spec: EmbeddedObject | None = None
@@ -321,6 +332,15 @@ class ClaimRef(KubeModel):
     """Source of the claim."""
 
 
+class WorkloadClusterRef(KubeModel):
+    """The workload cluster of a Cluster API machine."""
+
+    secret_name: ShortString
+    """Name of the Secret with the cluster's kubeconfig."""
+    server_hash: ShortString
+    """Hash of the API server's address. It shows whether a changed kubeconfig still refers to the same cluster."""
+
+
 class ReclaimStatus(KubeModel):
     """The most recent reclaim of the machine."""
 
@@ -384,6 +404,8 @@ class ScheduledMachineStatus(KubeModel):
     """The machine is not claimed again before this time, because its claim was deleted manually."""
     node_ref: ObjectRef | None = None
     """The machine's node."""
+    workload_cluster: WorkloadClusterRef | None = None
+    """The cluster of the machine's node, unless that is the cluster in which the operator runs."""
     provider_id: Annotated[str, Bounds(max_length=1024)] = Field(default="", alias="providerID")
     """Provider ID of the machine."""
     machine_ref: ObjectRef | None = None

@@ -6812,6 +6812,28 @@ spec:
                   default: false
                   description: 'Remove the machine immediately, without grace period or drain, and keep it out while this is true.'
                   type: boolean
+                kubeconfigSecretRef:
+                  description: 'Kubeconfig of the cluster that the machine joins. Defaults to the Secret `<clusterName>-kubeconfig`, if any.'
+                  nullable: true
+                  properties:
+                    key:
+                      default: value
+                      description: 'Key of the kubeconfig in the Secret.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    name:
+                      description: 'Name of the Secret.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                  required:
+                    - name
+                  type: object
                 machineTemplate:
                   description: 'Labels and annotations for the Cluster API Machine.'
                   nullable: true
@@ -7348,6 +7370,21 @@ spec:
                     resolved:
                       description: 'Whether the schedule provider currently gives an answer.'
                       type: boolean
+                  type: object
+                workloadCluster:
+                  description: 'The cluster of the machine''s node, unless that is the cluster in which the operator runs.'
+                  properties:
+                    secretName:
+                      description: 'Name of the Secret with the cluster''s kubeconfig.'
+                      maxLength: 316
+                      type: string
+                    serverHash:
+                      description: 'Hash of the API server''s address. It shows whether a changed kubeconfig still refers to the same cluster.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - secretName
+                    - serverHash
                   type: object
               type: object
           required:
@@ -7562,6 +7599,28 @@ spec:
                   default: false
                   description: 'Remove the machine immediately, without grace period or drain, and keep it out while this is true.'
                   type: boolean
+                kubeconfigSecretRef:
+                  description: 'Kubeconfig of the cluster that the machine joins. Defaults to the Secret `<clusterName>-kubeconfig`, if any.'
+                  nullable: true
+                  properties:
+                    key:
+                      default: value
+                      description: 'Key of the kubeconfig in the Secret.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    name:
+                      description: 'Name of the Secret.'
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                  required:
+                    - name
+                  type: object
                 machineTemplate:
                   description: 'Labels and annotations for the Cluster API Machine.'
                   nullable: true
@@ -8098,6 +8157,21 @@ spec:
                     resolved:
                       description: 'Whether the schedule provider currently gives an answer.'
                       type: boolean
+                  type: object
+                workloadCluster:
+                  description: 'The cluster of the machine''s node, unless that is the cluster in which the operator runs.'
+                  properties:
+                    secretName:
+                      description: 'Name of the Secret with the cluster''s kubeconfig.'
+                      maxLength: 316
+                      type: string
+                    serverHash:
+                      description: 'Hash of the API server''s address. It shows whether a changed kubeconfig still refers to the same cluster.'
+                      maxLength: 316
+                      type: string
+                  required:
+                    - secretName
+                    - serverHash
                   type: object
               type: object
           required:
