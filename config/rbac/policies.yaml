@@ -1369,7 +1369,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: homelab-autoscaler-5spot-lease
+  name: homelab-autoscaler-other-controllers
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
@@ -1391,20 +1391,25 @@ spec:
       scope: '*'
       resourceNames:
       - 5spot-leader
+      - 1076db86.homecluster.dev
   validations:
-  - expression: authorizer.group('5spot.finos.org').resource('scheduledmachines').check('patch').allowed()
+  - expression: '(object != null ? object : oldObject).metadata.name != ''5spot-leader'' || authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').check(''patch'').allowed()'
     message: a Lease named 5spot-leader pauses all ScheduledMachines, so it needs permission to patch them in all
+      namespaces. Use another name
+    reason: Forbidden
+  - expression: '(object != null ? object : oldObject).metadata.name != ''1076db86.homecluster.dev'' || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').check(''patch'').allowed()'
+    message: a Lease named 1076db86.homecluster.dev pauses all slots, so it needs permission to patch them in all
       namespaces. Use another name
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: homelab-autoscaler-5spot-lease
+  name: homelab-autoscaler-other-controllers
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
-  policyName: homelab-autoscaler-5spot-lease
+  policyName: homelab-autoscaler-other-controllers
   validationActions:
   - Deny
 ---

@@ -39,6 +39,7 @@ rules:
   - leases
   resourceNames:
   - 5spot-leader
+  - 1076db86.homecluster.dev
   verbs:
   - list
 - apiGroups:

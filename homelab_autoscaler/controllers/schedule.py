@@ -29,6 +29,7 @@ from homelab_autoscaler.controllers.api_denials import schedule_denial_key
 from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
+from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
 from homelab_autoscaler.runtime import (
     DEDUPE_BY_REASON,
     ApiError,
@@ -44,7 +45,6 @@ from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
-from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
 from homelab_autoscaler.schedule.grace import drain_timeout
 from homelab_autoscaler.schedule.slot_schedule import schedules_for_slot
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
@@ -82,7 +82,7 @@ class ScheduledMachineReconciler:
         self._deps = deps
         self._slot_backend = slot_backend
         self._cluster_api_backend = cluster_api_backend
-        self._five_spot = FiveSpotDetector(deps.client)
+        self._five_spot = ControllerDetector(deps.client, FIVE_SPOT)
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one ScheduledMachine."""

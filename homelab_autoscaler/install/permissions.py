@@ -12,7 +12,7 @@ from typing import Final
 
 from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
-from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
+from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 
 _INFRA_GROUP: Final = names.GROUP
 _SCHEDULE_GROUP: Final = fivespot.GROUP
@@ -168,8 +168,8 @@ MANAGER_PERMISSIONS: Final = (
         _COORDINATION,
         "leases",
         ("list",),
-        "detect whether the upstream finos/5-spot controller is running",
-        (FIVE_SPOT_LEASE,),
+        "detect whether the controller of finos/5-spot or homecluster-dev/homelab-autoscaler is running",
+        tuple(other.lease for other in OTHER_CONTROLLERS),
     ),
     Permission(
         PermissionScope.CLUSTER,

@@ -22,6 +22,7 @@ from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.node.retention import NodeRetention
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
+from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown, PowerConditionTracker
 from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
@@ -98,6 +99,7 @@ class Dependencies:
         denials: Tracks the requests that the API server denies, so that they can be reported.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `evictor` and `drainer`.
         unlaunched: The startups that have recorded a pending shutdown but have not created their Job.
+        previous_controller: Detects a running controller of homecluster-dev/homelab-autoscaler.
         device_cooldown: Enforces the pause between two Jobs for the same power device.
         jobs: Creates and changes lifecycle Jobs.
         node_writer: Patches and deletes Kubernetes Nodes.
@@ -138,6 +140,7 @@ class Dependencies:
         self.power_status = PowerConditionTracker(client, self.pods)
         self.metering = Metering(cache, self.pods, manager.leadership)
         self.unlaunched = UnlaunchedStartups()
+        self.previous_controller = ControllerDetector(client, HOMECLUSTER)
 
         # Readers.
         self.identity_checker = IdentityChecker.from_cache(cache)

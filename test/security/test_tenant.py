@@ -12,8 +12,8 @@ from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
+from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch, SystemClock
-from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -95,13 +95,14 @@ def test_tenant_cannot_keep_a_machine_on_if_its_pool_forces_the_drain(cluster, p
 
 
 @pytest.mark.requirement("SEC-543")
-def test_only_a_controller_of_all_schedules_can_pause_them_with_a_lease(cluster):
+def test_only_a_controller_of_all_namespaces_can_pause_the_operator_with_a_lease(cluster):
     tenant = cluster.tenant("lease-tenant")
-    lease = {"metadata": {"name": FIVE_SPOT_LEASE}, "spec": {"holderIdentity": "tenant"}}
-    with pytest.raises(ForbiddenError, match="pauses all ScheduledMachines"):
-        tenant.client.create_json(Lease, lease, tenant.name)
+    for other in OTHER_CONTROLLERS:
+        lease = {"metadata": {"name": other.lease}, "spec": {"holderIdentity": "tenant"}}
+        with pytest.raises(ForbiddenError, match=f"pauses all {other.objects}"):
+            tenant.client.create_json(Lease, lease, tenant.name)
+        cluster.client.create_json(Lease, lease, tenant.name, dry_run=True)
     tenant.client.create_json(Lease, {"metadata": {"name": "other"}}, tenant.name)
-    cluster.client.create_json(Lease, lease, tenant.name, dry_run=True)
 
 
 @pytest.mark.usefixtures("operator")

@@ -24,8 +24,8 @@ from homelab_autoscaler.install.policies.builder import (
     resource_rule,
 )
 from homelab_autoscaler.install.roles import MANAGER
+from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
-from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
 from homelab_autoscaler.slot.job_identity import ENV_OPERATION, ENV_SLOT
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ def user_policies(install: InstallNamespaces) -> list[Policy]:
         _schedules_policy(not_the_operator),
         _schedule_reclaims_policy(not_the_operator),
         _jobs_policy(not_the_operator),
-        _five_spot_lease_policy(),
+        _other_controllers_policy(),
     ]
 
 
@@ -230,18 +230,20 @@ def _jobs_policy(conditions: dict[str, str]) -> Policy:
     )
 
 
-def _five_spot_lease_policy() -> Policy:
-    """Return the policy for the Lease that pauses all schedules, from any namespace."""
-    may_manage_schedules = f"authorizer.group('{_SCHEDULES.group}').resource('{_SCHEDULES.plural}').check('patch')"
+def _other_controllers_policy() -> Policy:
+    """Return the policy for the Leases that pause the operator, from any namespace."""
+    leases = [other.lease for other in OTHER_CONTROLLERS]
     return Policy(
-        name=f"{MANAGER}-5spot-lease",
-        rules=[{**resource_rule("coordination.k8s.io", "leases"), "resourceNames": [FIVE_SPOT_LEASE]}],
+        name=f"{MANAGER}-other-controllers",
+        rules=[{**resource_rule("coordination.k8s.io", "leases"), "resourceNames": leases}],
         validations=[
             require(
-                f"{may_manage_schedules}.allowed()",
-                f"a Lease named {FIVE_SPOT_LEASE} pauses all ScheduledMachines, so it needs permission to patch them "
-                "in all namespaces. Use another name",
+                f"{_NAME} != '{other.lease}' || authorizer.group('{other.resource.group}')"
+                f".resource('{other.resource.plural}').check('patch').allowed()",
+                f"a Lease named {other.lease} pauses all {other.objects}, so it needs permission to patch them in all "
+                "namespaces. Use another name",
             )
+            for other in OTHER_CONTROLLERS
         ],
     )
 

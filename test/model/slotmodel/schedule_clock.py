@@ -13,8 +13,8 @@ from enum import IntEnum
 from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
+from homelab_autoscaler.lifecycle.other_controllers import ControllerDetector
 from homelab_autoscaler.schedule import evaluation, grace
-from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
 from homelab_autoscaler.schedule.window import WindowChange
 from slotmodel.object_store import BEFORE_CHANGE, BEFORE_PREVIOUS_CHANGE, NEXT_CHANGE, age_of, time_ago
 
@@ -102,4 +102,4 @@ def install_clock(patch, context):
     patch.setattr(
         evaluation.ScheduleStateCache, "get", lambda self, machine, now: evaluation.evaluate_schedule(machine, now)
     )
-    patch.setattr(FiveSpotDetector, "describe_active_controller", lambda self, now: None)
+    patch.setattr(ControllerDetector, "describe_active_controller", lambda self, now: None)

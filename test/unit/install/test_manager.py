@@ -32,17 +32,16 @@ from homelab_autoscaler.install.roles import (
     pool_roles,
 )
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS, ControllerDetector
 from homelab_autoscaler.provider.server import ProviderOptions
 from homelab_autoscaler.runtime import ObjectList
-from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE as ORIGINAL_LEASE
-from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
 from homelab_autoscaler.webhook import handlers
 
 ROOT = Path(__file__).parents[3]
 CONFIG = ROOT / "config"
 CRD_RESOURCES = {definition.model.resource.group_resource for definition in DEFINITIONS}
-LISTED_BY_NAME = {("leases", (ORIGINAL_LEASE,))}
-"""Resources that the manager lists only with `fieldSelector=metadata.name=...`. See `FiveSpotDetector`."""
+LISTED_BY_NAME = {("leases", tuple(other.lease for other in OTHER_CONTROLLERS))}
+"""Resources that the manager lists only with `fieldSelector=metadata.name=...`. See `ControllerDetector`."""
 
 
 class RecordingClient:
@@ -143,10 +142,11 @@ def test_every_permission_has_a_purpose_and_verbs_that_fit_its_resource_names():
                 assert (permission.resource, permission.names) in LISTED_BY_NAME, "add the caller to LISTED_BY_NAME"
 
 
-def test_five_spot_lease_is_listed_with_name_field_selector():
+@pytest.mark.parametrize("other", OTHER_CONTROLLERS, ids=lambda other: other.lease)
+def test_lease_of_other_controller_is_listed_with_name_field_selector(other):
     client = RecordingClient()
-    FiveSpotDetector(client).describe_active_controller(datetime(2026, 3, 4, tzinfo=UTC))
-    assert client.requests == [(Lease, None, f"metadata.name={ORIGINAL_LEASE}")]
+    ControllerDetector(client, other).describe_active_controller(datetime(2026, 3, 4, tzinfo=UTC))
+    assert client.requests == [(Lease, None, f"metadata.name={other.lease}")]
 
 
 def test_bindings_use_service_account_in_manager_namespace():

@@ -163,6 +163,7 @@ rules:
       - coordination.k8s.io
     resourceNames:
       - '5spot-leader'
+      - '1076db86.homecluster.dev'
     resources:
       - leases
     verbs:
@@ -521,39 +522,6 @@ subjects:
     name: {{ include "homelab-autoscaler.serviceAccountName" . | quote }}
     namespace: '{{ .Release.Namespace }}'
 {{- end }}
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  labels:
-    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
-    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-  name: homelab-autoscaler-5spot-lease
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    matchPolicy: Equivalent
-    namespaceSelector: {}
-    objectSelector: {}
-    resourceRules:
-      - apiGroups:
-          - coordination.k8s.io
-        apiVersions:
-          - '*'
-        operations:
-          - CREATE
-          - UPDATE
-        resourceNames:
-          - '5spot-leader'
-        resources:
-          - leases
-        scope: '*'
-  validations:
-    - expression: 'authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').check(''patch'').allowed()'
-      message: 'a Lease named 5spot-leader pauses all ScheduledMachines, so it needs permission to patch them in all namespaces. Use another name'
-      reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -1211,6 +1179,43 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-other-controllers
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - coordination.k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resourceNames:
+          - '5spot-leader'
+          - '1076db86.homecluster.dev'
+        resources:
+          - leases
+        scope: '*'
+  validations:
+    - expression: '(object != null ? object : oldObject).metadata.name != ''5spot-leader'' || authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').check(''patch'').allowed()'
+      message: 'a Lease named 5spot-leader pauses all ScheduledMachines, so it needs permission to patch them in all namespaces. Use another name'
+      reason: Forbidden
+    - expression: '(object != null ? object : oldObject).metadata.name != ''1076db86.homecluster.dev'' || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').check(''patch'').allowed()'
+      message: 'a Lease named 1076db86.homecluster.dev pauses all slots, so it needs permission to patch them in all namespaces. Use another name'
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-pool-connections
   annotations:
     {{- if .Values.wakeOnLan.enabled }}
@@ -1803,20 +1808,6 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: homelab-autoscaler-5spot-lease
-spec:
-  policyName: homelab-autoscaler-5spot-lease
-  validationActions:
-    - Deny
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  labels:
-    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
-    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
   name: homelab-autoscaler-claims
 spec:
   policyName: homelab-autoscaler-claims
@@ -1918,6 +1909,20 @@ metadata:
   name: homelab-autoscaler-operator-nodes
 spec:
   policyName: homelab-autoscaler-operator-nodes
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-other-controllers
+spec:
+  policyName: homelab-autoscaler-other-controllers
   validationActions:
     - Deny
 ---

@@ -1,12 +1,12 @@
-"""Tests for detecting a running finos/5-spot controller by its leader election Lease."""
+"""Tests for detecting another project's running controller by its leader election Lease."""
 
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from homelab_api.core import Lease
+from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
 from homelab_autoscaler.runtime import ForbiddenError, ObjectList, UnavailableError
-from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 
@@ -25,6 +25,10 @@ class FakeLeaseClient:
         if self.error is not None:
             raise self.error
         return ObjectList(list(self.held), "1")
+
+
+def detector(client):
+    return ControllerDetector(client, FIVE_SPOT)
 
 
 def lease(holder="5spot-0", ago=1, duration=15, **spec):
@@ -49,12 +53,12 @@ def lease(holder="5spot-0", ago=1, duration=15, **spec):
     ],
 )
 def test_five_spot_is_active_while_its_lease_is_held(held, leads):
-    message = FiveSpotDetector(FakeLeaseClient(*held)).describe_active_controller(NOW)
+    message = detector(FakeLeaseClient(*held)).describe_active_controller(NOW)
     assert (message is not None) is leads
 
 
 def test_message_names_lease_holder_and_fix():
-    assert FiveSpotDetector(FakeLeaseClient(lease())).describe_active_controller(NOW) == (
+    assert detector(FakeLeaseClient(lease())).describe_active_controller(NOW) == (
         'the 5-Spot controller is still running ("5spot-0" holds the Lease 5spot-system/5spot-leader). Stop it, and '
         "the operator will take over its ScheduledMachines"
     )
@@ -62,7 +66,7 @@ def test_message_names_lease_holder_and_fix():
 
 def test_lease_lookup_is_cached_for_five_seconds():
     server = FakeLeaseClient(lease())
-    original = FiveSpotDetector(server)
+    original = detector(server)
     for seconds in (0, 1, 4.9, 5, 6, -60):  # The last value simulates the clock moving backwards.
         original.describe_active_controller(NOW + timedelta(seconds=seconds))
     assert server.list_count == 3
@@ -70,11 +74,9 @@ def test_lease_lookup_is_cached_for_five_seconds():
 
 def test_forbidden_lease_lookup_means_not_active():
     forbidden = ForbiddenError("no right", status=403)
-    assert FiveSpotDetector(FakeLeaseClient(error=forbidden)).describe_active_controller(NOW) is None
+    assert detector(FakeLeaseClient(error=forbidden)).describe_active_controller(NOW) is None
 
 
 def test_unavailable_api_server_error_is_raised():
     with pytest.raises(UnavailableError):
-        FiveSpotDetector(FakeLeaseClient(error=UnavailableError("starting", status=503))).describe_active_controller(
-            NOW
-        )
+        detector(FakeLeaseClient(error=UnavailableError("starting", status=503))).describe_active_controller(NOW)
