@@ -1,4 +1,4 @@
-"""Restrict the ServiceAccounts, Secrets and images that a slot's Jobs may use, and their use of the host network.
+"""Restrict the ServiceAccounts, Secrets, images, priority and host network access of a slot's Jobs.
 
 This keeps a user who can edit a slot from gaining the operator's own permissions. The validating webhook checks the
 policy. The operator checks it again before building a Job, for slots that the webhook did not see.
@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -106,6 +108,11 @@ class PodPolicy:
             )
         elif account and not _is_allowed(account, self.service_accounts):
             yield f"{path}.serviceAccount", _not_allowed(account, self.service_accounts, "--allowed-service-account")
+        if pod.priority_class_name == names.FORBIDDEN_PRIORITY_CLASS:
+            yield (
+                f"{path}.priorityClassName",
+                f'"{pod.priority_class_name}" would let the Job preempt the operator. Use "system-cluster-critical"',
+            )
         yield from self._container_violations(path, pod)
 
     def _container_violations(self, path: str, container: ContainerSpec) -> Iterator[tuple[str, str]]:

@@ -96,8 +96,8 @@ class IntOrString:
 
 
 @dataclass(frozen=True, slots=True)
-class NotInCrd:
-    """Omits the field from the CRD, because it only applies to a built-in kind."""
+class OptionalInCrd:
+    """Lets the API server store an object without this required field. Readers then drop the enclosing value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +133,7 @@ def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
 
 _DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _DNS_SUBDOMAIN: Final = f"{_DNS_LABEL}([.]{_DNS_LABEL})*"
+_DNS_SUBDOMAIN_FIX: Final = "use lower-case letters, digits, dashes and dots, with a letter or digit at each end"
 _LABEL_VALUE: Final = "([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?"
 _KEY_NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 """The part of a label key after the optional prefix and slash."""
@@ -158,12 +159,14 @@ DnsLabel: TypeAlias = Annotated[
 DnsSubdomain: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
-    _pattern_rule(
-        f"^{_DNS_SUBDOMAIN}$",
-        "a valid name",
-        "use lower-case letters, digits, dashes and dots, with a letter or digit at each end",
-    ),
+    _pattern_rule(f"^{_DNS_SUBDOMAIN}$", "a valid name", _DNS_SUBDOMAIN_FIX),
 ]
+NameOrEmpty: TypeAlias = Annotated[
+    str,
+    Bounds(max_length=253),
+    _pattern_rule(f"^({_DNS_SUBDOMAIN})?$", "a valid name", _DNS_SUBDOMAIN_FIX),
+]
+"""The name of an object. An empty string is the same as omitting the field."""
 GroupName: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
@@ -248,15 +251,16 @@ _IntOrQuantity: TypeAlias = Annotated[
 ResourceList: TypeAlias = Annotated[dict[str, _IntOrQuantity], Bounds(max_properties=30), _key_rule()]
 """Like `Quantities`, but a whole number needs no quotes, as in the built-in kinds."""
 
-Fraction: TypeAlias = Annotated[
+DecimalOrEmpty: TypeAlias = Annotated[
     str,
-    Bounds(min_length=1, max_length=16),
+    Bounds(max_length=32),
     _pattern_rule(
-        "^(0([.][0-9]+)?|1([.]0+)?)$",
-        "a fraction",
-        'use a quoted decimal number from 0 to 1, such as "0.5"',
+        "^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$",
+        "a decimal number",
+        'use a quoted number such as "0.5" or "0.012"',
     ),
 ]
+"""A number that is not negative. An empty string is the same as omitting the field."""
 Rate: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=16),

@@ -320,6 +320,9 @@ spec:
       ? object.spec.manualSelector : false)'
     message: the operator's Jobs cannot set nodeName, resourceClaims or manualSelector
     reason: Forbidden
+  - expression: '(has(variables.spec.priorityClassName) ? variables.spec.priorityClassName : '''') != ''system-node-critical'''
+    message: the operator's Jobs cannot use the PriorityClass system-node-critical. Use system-cluster-critical
+    reason: Forbidden
   - expression: '!(has(variables.spec.automountServiceAccountToken) ? variables.spec.automountServiceAccountToken
       : true) && (!variables.projections.exists(sources, sources.exists(s, has(s.serviceAccountToken))) || variables.allowedServiceAccounts.exists(glob,
       (has(variables.spec.serviceAccountName) ? variables.spec.serviceAccountName : ''default'').matches(''^'' +

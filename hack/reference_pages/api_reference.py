@@ -43,6 +43,7 @@ KEY_MODULES = (names, scheduled_machine)
 USER_KEYS = frozenset(
     {
         "LABEL_GROUP",
+        "LABEL_SHORT_GROUP",
         "LABEL_NODE",
         "LABEL_NODECLAIM",
         "LABEL_LAN",
@@ -167,7 +168,7 @@ def _constraints(schema: JsonObject, *, required: bool) -> list[str]:
     parts = ["**Required.**"] if required else []
     if schema.get("default") not in (None, {}):
         parts.append(f"Default: `{_format_default(schema['default'])}`.")
-    if "maximum" in schema:
+    if "minimum" in schema and "maximum" in schema:
         parts.append(f"Range: {schema['minimum']}-{schema['maximum']}.")
     return parts
 

@@ -33,6 +33,7 @@ class ObstacleKind(StrEnum):
     PAUSED = "paused"
     SHARED_NODE = "shared-node"
     SHARED_DEVICE = "shared-device"
+    GROUP_CONFLICT = "group-conflict"
     NEWER_SCHEMA = "too-new"
     """The slot uses a setting or driver that only a newer version of the operator knows."""
     EXHAUSTED = "exhausted"
@@ -102,6 +103,8 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(
             ObstacleKind.SHARED_NODE, f"it has the same node name as slot {', '.join(inputs.conflicting_slots)}"
         )
+    if slot.group_conflict:
+        yield Obstacle(ObstacleKind.GROUP_CONFLICT, "its two group labels name different pools")
     if inputs.lost_device:
         yield Obstacle(ObstacleKind.SHARED_DEVICE, f"its {inputs.lost_device.problem}")
     if slot.spec.unsupported_reason:

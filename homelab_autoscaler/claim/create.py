@@ -38,7 +38,7 @@ from homelab_api.v2alpha1 import (
     Reason,
 )
 from homelab_autoscaler.claim.lookup import ClaimReader, list_claims_for_slots
-from homelab_autoscaler.claim.names import claim_name, next_claim_name, slot_labels
+from homelab_autoscaler.claim.names import claim_labels, claim_name, next_claim_name
 from homelab_autoscaler.claim.transitions import can_hand_over, demands_power_off
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
@@ -179,7 +179,7 @@ class ClaimFactory:
             metadata=ObjectMeta(
                 name=_name_for(slot, request),
                 namespace=slot.namespace,
-                labels=slot_labels(slot),
+                labels=claim_labels(slot),
                 annotations=annotations,
                 owner_references=[slot.owner_reference()],
             ),

@@ -75,6 +75,11 @@ def slot_labels(slot: Node) -> dict[str, str]:
     return {**group_label, names.LABEL_NODE: label_value(slot.name, slot.uid)}
 
 
+def claim_labels(slot: Node) -> dict[str, str]:
+    """Return the labels of a new claim. Both group labels are set, so that a selector can use either one."""
+    return slot_labels(slot) | ({names.LABEL_SHORT_GROUP: slot.group} if slot.group else {})
+
+
 def claim_provider_id(claim: NodeClaim) -> str:
     """Return the claim's provider ID: `homelab://<namespace>/<slot>/<claim uid>`.
 

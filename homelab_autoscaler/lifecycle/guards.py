@@ -71,10 +71,10 @@ def reclaimed(inputs: GuardInput) -> Blocked | None:
 
 
 def invalid_slot(inputs: GuardInput) -> Blocked | None:
-    """Do nothing if a spec is from a newer version, or if the slot may not use its Node."""
+    """Do nothing if a spec is from a newer version, the slot names two pools, or the slot may not use its Node."""
     snapshot = inputs.snapshot
     name_violation = inputs.operator.protection.name_violation(snapshot.node_name)
-    message = snapshot.unsupported_spec or snapshot.namespace_conflict or name_violation
+    message = snapshot.unsupported_spec or snapshot.slot.group_conflict or snapshot.namespace_conflict or name_violation
     return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL) if message else None
 
 

@@ -19,7 +19,14 @@ from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.ready_condition import ready_condition
-from homelab_autoscaler.phase import derive, expire_history, record_display_status, record_energy, record_phase
+from homelab_autoscaler.phase import (
+    derive,
+    expire_history,
+    record_display_status,
+    record_energy,
+    record_health,
+    record_phase,
+)
 from homelab_autoscaler.runtime import ConflictError, MergePatch
 
 if TYPE_CHECKING:
@@ -76,7 +83,7 @@ class SlotStatusWriter:
         return self._write(snapshot, self._state_fields(snapshot, conditions), conditions)
 
     def _state_fields(self, snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> JsonObject:
-        """Return the status fields that record a new phase, claim or display status, or that drop expired history."""
+        """Return the status fields that record a new phase, claim, health or display status, or drop old history."""
         inputs = snapshot.decision_input()
         claim = snapshot.owning_claim
         reason = claim.status.reason.value if claim and claim.status.reason else ""
@@ -85,6 +92,7 @@ class SlotStatusWriter:
         fields = record_phase(status, phase, snapshot.now, inputs.claim, reason, self._settings)
         fields = fields or expire_history(status, snapshot.now, self._settings)
         displayed = display_status(snapshot, conditions, self._settings)
+        fields |= record_health(status, displayed, snapshot.power)
         return fields | record_display_status(status, displayed, snapshot.now, inputs.claim, reason, self._settings)
 
     def _write(self, snapshot: SlotSnapshot, fields: JsonObject, conditions: list[Condition]) -> bool:

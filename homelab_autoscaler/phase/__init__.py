@@ -28,6 +28,7 @@ from homelab_autoscaler.phase.history import (
     next_history_expiry,
     record_display_status,
     record_energy,
+    record_health,
     record_phase,
 )
 from homelab_autoscaler.phase.input import (
@@ -83,6 +84,7 @@ __all__ = [
     "owning_claim_input",
     "record_display_status",
     "record_energy",
+    "record_health",
     "record_phase",
     "state",
     "superseded_claims",

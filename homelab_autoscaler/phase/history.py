@@ -1,7 +1,7 @@
 """Compute the status fields that record a slot's phase and its history.
 
 Only this module produces `phase`, `claim`, `previousPhase`, `lastTransitionTime`, `recentTransitions`, the activation
-counts, the display status with its history, and the energy record.
+counts, the last startup and shutdown times, the display status with its history, `health` and the energy record.
 
 An *activation* is one boot of the machine. `recentTransitions` is a short list for display, and its length limit would
 cap the number of activations. They are therefore counted in the separate `recentActivations` list.
@@ -13,7 +13,15 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import DisplayStatus, DisplayStatusChange, PowerState, SlotPhase, SlotStatus, SlotTransition
+from homelab_api.v2alpha1 import (
+    DisplayStatus,
+    DisplayStatusChange,
+    PowerState,
+    SlotHealth,
+    SlotPhase,
+    SlotStatus,
+    SlotTransition,
+)
 from homelab_autoscaler.phase.energy import advance_energy_record
 
 if TYPE_CHECKING:
@@ -24,6 +32,8 @@ if TYPE_CHECKING:
 
 _PHASES_BEFORE_BOOT: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
 _PHASES_AFTER_BOOT: Final = frozenset({SlotPhase.BOOTING, SlotPhase.READY})
+_NO_SHUTDOWN_BEFORE_OFF: Final = (None, DisplayStatus.PENDING, DisplayStatus.UNMANAGED, DisplayStatus.RECLAIMED)
+"""A slot can go from these display statuses to Off although its machine was off all the time."""
 
 
 class HistoryLimits(Protocol):
@@ -90,6 +100,10 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
     if phase in _PHASES_AFTER_BOOT and (status.phase in _PHASES_BEFORE_BOOT or returned_while_off):
         activations.append(at)
         fields["activationsTotal"] = status.activations_total + 1
+    # A node can become ready several times after one boot. Only the first time ends the startup.
+    last_startup = status.last_startup_time
+    if phase is SlotPhase.READY and activations and (last_startup is None or last_startup < activations[-1]):
+        fields["lastStartupTime"] = format_time(at)
     return fields | _activation_fields(status, activations[-limits.max_activations :])
 
 
@@ -114,12 +128,23 @@ def record_display_status(  # noqa: PLR0917 - the same arguments as `record_phas
         DisplayStatusChange(at=at, to=display_status, claim=claim.name if claim else "", reason=reason),
     ]
     kept = [change for index, change in enumerate(changes[:-1]) if changes[index + 1].at > cutoff] + changes[-1:]
+    has_shut_down = display_status is DisplayStatus.OFF and status.display_status not in _NO_SHUTDOWN_BEFORE_OFF
     return {
+        **({"lastShutdownTime": format_time(at)} if has_shut_down else {}),
         "displayStatus": display_status.value,
         "displayStatusSince": format_time(at),
         # A power cycle has more display statuses than phases, so this list is longer than `recentTransitions`.
         "displayStatusHistory": [change.to_json() for change in kept[-2 * limits.max_transitions :]],
     }
+
+
+def record_health(status: SlotStatus, display_status: DisplayStatus, power: PowerState) -> JsonObject:
+    """Return the status patch that records the machine's health. It is empty if the health is unchanged."""
+    if power is PowerState.ON:
+        health = SlotHealth.HEALTHY
+    else:
+        health = SlotHealth.UNKNOWN if display_status is DisplayStatus.UNKNOWN else SlotHealth.OFFLINE
+    return {} if health is status.health else {"health": health.value}
 
 
 def record_energy(slot: Node, observation: EnergyObservation) -> JsonObject:

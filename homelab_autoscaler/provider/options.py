@@ -7,6 +7,7 @@ legacy `...Time` for older autoscaler releases. See docs/design/provider.md.
 
 from __future__ import annotations
 
+import math
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -73,10 +74,10 @@ def autoscaling_options(
     )
     result = pb.NodeGroupAutoscalingOptions()
     result.CopyFrom(base)  # Preserves unknown fields that a newer autoscaler expects back.
-    result.scaleDownUtilizationThreshold = _number_option(
+    result.scaleDownUtilizationThreshold = parse_threshold(
         spec.scale_down_utilization_threshold, base.scaleDownUtilizationThreshold
     )
-    result.scaleDownGpuUtilizationThreshold = _number_option(
+    result.scaleDownGpuUtilizationThreshold = parse_threshold(
         spec.scale_down_gpu_utilization_threshold, base.scaleDownGpuUtilizationThreshold
     )
     result.zeroOrMaxNodeScaling = _bool_option(spec.zero_or_max_node_scaling, base.zeroOrMaxNodeScaling)
@@ -115,8 +116,13 @@ def _nanoseconds(value: timedelta) -> int:
     return (value // timedelta(microseconds=1)) * _NANOSECONDS_PER_MICROSECOND
 
 
-def _number_option(override: str | None, default: float) -> float:
-    return default if override is None else float(override)
+def parse_threshold(text: str | None, default: float) -> float:
+    """Return a utilization threshold, or `default` if it is unset or invalid. A stored Group may have any text."""
+    try:
+        value = float(text or "")
+    except ValueError:
+        return default
+    return value if 0 <= value < math.inf else default
 
 
 def _bool_option(override: bool | None, default: bool) -> bool:  # noqa: FBT001 - both are values of one option

@@ -207,7 +207,7 @@ def released_at(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now
     elif last is not None and last.uid == claim_ref.uid:
         reason = last.reason
         was_ready = last.reached_ready
-        ended_at = last.withdrawn_at or last.finished_at
+        ended_at = last.scaled_down_at or last.finished_at
     else:
         # The claim was deleted before its startup began and left no record. Only its source (`call`) is known.
         return now if claim_ref.call and SOURCES[claim_ref.call].early_deletion_is_deliberate else None

@@ -159,7 +159,7 @@ def _claim_reports(machine: MachineObjects) -> Iterator[ClaimReport]:
             phase=last_claim.phase,
             source=last_claim.call,
             reason=last_claim.reason,
-            released=last_claim.withdrawn_at is not None,
+            released=last_claim.scaled_down_at is not None,
             requested_at=last_claim.requested_at,
             deadline_at=None,
             expires_at=None,

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.driver_catalog import DRIVERS, is_relay
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.pool_policy import conflicting_taints
+from homelab_autoscaler.provider.options import parse_threshold
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import pattern_warnings, validate_patterns
@@ -34,7 +35,7 @@ _RISKY_SETTINGS: Final = {
 
 
 class SlotValidator:
-    """Checks a slot's node name, power devices, taints, pod specs and process patterns (`spec.killIfCommands`).
+    """Checks a slot's labels, node name, power devices, taints, pod specs and `spec.killIfCommands`.
 
     Args:
         get_group: Returns a Group by namespace and name, or None.
@@ -75,6 +76,7 @@ class SlotValidator:
         old = request.decode_old(Node) if request.operation == "UPDATE" else None
         conflicts = find_device_conflicts(slot, self._device_index())
         causes = [
+            *_validate_group_labels(slot, old),
             *self._validate_node_name(slot, old),
             *_validate_devices(conflicts, old),
             *self._validate_taints(slot, old),
@@ -168,6 +170,12 @@ class SlotValidator:
             yield f"{path}: {text}"
 
 
+def _validate_group_labels(slot: Node, old: Node | None) -> Iterable[FieldCause]:
+    """Reject only a new conflict, so that the operator can still update a slot that was stored with one."""
+    if slot.group_conflict and (old is None or old.group_conflict != slot.group_conflict):
+        yield FieldCause("metadata.labels", f"Invalid value: {slot.group_conflict}", "FieldValueInvalid")
+
+
 def _validate_devices(conflicts: Iterable[DeviceConflict], old: Node | None) -> Iterable[FieldCause]:
     """Reject only devices that are new to the slot, so that a slot with a conflict can still be edited."""
     old_devices = {device for _, device in devices_of_slot(old)} if old else set()
@@ -240,6 +248,16 @@ class GroupValidator:
                 f"spec.minSize is {group.spec.min_size}, but the pool has only {len(slots)} slots. Add slots, or lower "
                 "spec.minSize"
             )
+        thresholds = {
+            "scaleDownUtilizationThreshold": group.spec.scale_down_utilization_threshold,
+            "scaleDownGpuUtilizationThreshold": group.spec.scale_down_gpu_utilization_threshold,
+        }
+        for field, text in thresholds.items():
+            if parse_threshold(text, default=0) > 1:
+                yield (
+                    f'spec.{field} is "{text}", so even a fully used machine counts as underused. Use a fraction, '
+                    'such as "0.5" for 50%'
+                )
         capacity_warning = missing_capacity_message(group, slots)
         if capacity_warning:
             yield capacity_warning

@@ -33,9 +33,9 @@ def test_kubectl_get_describe_and_events_show_claim_progress(lab, claimed, wait_
 
     wait_until(its_events_are_written)
     slots = lab.kubectl("get", "nodes.infra.homecluster.dev").stdout
-    assert " ".join(slots.splitlines()[0].split()) == "NAME STATUS PHASE POWER GROUP CLAIM SINCE 24H AGE"
+    assert " ".join(slots.splitlines()[0].split()) == "NAME STATUS POWERSTATE PHASE GROUP ZONE CLAIM SINCE ON24H AGE"
     row = next(line for line in slots.splitlines() if line.startswith("rack-1")).split()
-    assert row[1:6] == ["Ready", "ready", "On", "rack", claimed]
+    assert row[1:6] == ["Ready", "on", "ready", "rack", claimed]
 
     wide = lab.kubectl("get", "nodeclaims", "-o", "wide").stdout.splitlines()
     assert wide[0].split()[:7] == ["NAME", "SLOT", "PHASE", "ATTEMPT", "REASON", "DEADLINE", "DELETED"]

@@ -189,6 +189,7 @@ def test_token_cannot_create_a_job_that_reaches_the_node_or_another_token(thief)
         job(initContainers=[{"name": "unrestricted", "image": "any"}]),
         job(hostNetwork=True),
         job(hostPID=True),
+        job(priorityClassName="system-node-critical"),
         job(nodeName="token-control-plane"),
     ]
     assert_all(JOBS_POLICY, thief, "POST", jobs_path(), attacks)

@@ -8,7 +8,7 @@ from typing import Annotated, ClassVar, Final
 from pydantic import Field
 
 from homelab_api.meta import KubeModel, KubeObject, ResourceInfo, Time
-from homelab_api.schema import LabelKey, LabelValue, NotInCrd, OneOf
+from homelab_api.schema import LabelKey, LabelValue, OneOf
 
 INTERNAL_IP: Final = "InternalIP"
 """Address type of a node's cluster-internal IP addresses."""
@@ -23,8 +23,8 @@ class Taint(KubeModel):
     """Effect on pods that do not tolerate the taint."""
     value: LabelValue | None = None
     """Optional value. It is not part of the taint's identity."""
-    time_added: Annotated[Time | None, NotInCrd()] = None
-    """When the taint was added. Only set on core Nodes."""
+    time_added: Time | None = None
+    """When the taint was added."""
 
 
 class NodeSpec(KubeModel):

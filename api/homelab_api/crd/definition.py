@@ -15,8 +15,8 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
 
-CATEGORY: Final = "homelab"
-"""CRD category. `kubectl get homelab` lists the objects of all these kinds."""
+CATEGORY: Final = "homelab-autoscaler"
+"""CRD category. `kubectl get homelab-autoscaler` lists the objects of all these kinds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +125,7 @@ DEFINITIONS: Final = (
                 '.status.conditions[?(@.type=="Frozen")].status',
                 "Whether power operations are frozen. The Frozen condition gives the reason and end time.",
             ),
+            PrinterColumn("LastScale", ".status.lastScaleAt", "Time since the target size changed.", type="date"),
             PrinterColumn("Last-Action", ".status.lastScaleAction", "The last change of the target size."),
             _AGE,
         ),
@@ -134,17 +135,21 @@ DEFINITIONS: Final = (
         ("slot", "slots"),
         (
             PrinterColumn("Status", ".status.displayStatus", "What is happening to the machine."),
+            PrinterColumn("Powerstate", ".status.powerState", "`on` if the node is Ready, otherwise `off`."),
             PrinterColumn("Phase", ".status.phase", "Phase of the slot."),
-            PrinterColumn(
-                "Power",
-                '.status.conditions[?(@.type=="Observed")].reason',
-                "Observed state of the machine: On, OnNotReady, NoHeartbeat, Off, NoNode or Unknown.",
-            ),
-            PrinterColumn("Group", r".metadata.labels.infra\.homecluster\.dev/group", "The pool."),
+            # The API server shows the first label that exists.
+            PrinterColumn("Group", r".metadata.labels['infra\.homecluster\.dev/group','group']", "The pool."),
+            PrinterColumn("Zone", r".spec.nodeLabels.topology\.kubernetes\.io/zone", "The zone in `spec.nodeLabels`."),
             PrinterColumn("Claim", ".status.claim", "The active claim for the machine."),
             PrinterColumn("Since", ".status.displayStatusSince", "Time since the status changed.", type="date"),
-            PrinterColumn("24h", ".status.activationsLast24H", "Boots in the last 24 hours.", type="integer"),
+            PrinterColumn("On24h", ".status.activationsLast24H", "Boots in the last 24 hours.", type="integer"),
             _AGE,
+            PrinterColumn(
+                "Observed",
+                '.status.conditions[?(@.type=="Observed")].reason',
+                "Observed state of the machine: On, OnNotReady, NoHeartbeat, Off, NoNode or Unknown.",
+                priority=1,
+            ),
             PrinterColumn(
                 "Usable",
                 '.status.conditions[?(@.type=="Usable")].message',
@@ -158,7 +163,7 @@ DEFINITIONS: Final = (
     ),
     Definition(
         NodeClaim,
-        ("claim", "claims"),
+        ("claim", "claims", "nc"),
         (
             PrinterColumn("Slot", ".spec.slotRef.name", "The requested slot."),
             PrinterColumn("Phase", ".status.phase", "Phase of the claim."),

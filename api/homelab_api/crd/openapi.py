@@ -27,9 +27,9 @@ from homelab_api.schema import (
     ExplicitDefault,
     IntOrString,
     ListType,
-    NotInCrd,
     Nullable,
     OneOf,
+    OptionalInCrd,
     SchemaFrom,
 )
 
@@ -44,7 +44,6 @@ _MARKERS: Final = (
     Bounds,
     IntOrString,
     ListType,
-    NotInCrd,
     Nullable,
     OneOf,
     CelRule,
@@ -103,14 +102,14 @@ def object_schema(model: type[KubeModel], *, defaults: bool = True, skip: frozen
     properties: JsonObject = {}
     required: list[str] = []
     for name, field in model.model_fields.items():
-        if name in skip or any(isinstance(marker, NotInCrd) for marker in field.metadata):
+        if name in skip:
             continue
         if name not in descriptions:
             raise SchemaError(f"{model.__name__}.{name} has no description: write a docstring below the field")
         json_name = field.alias or name
         schema = _value_schema(f"{model.__name__}.{name}", field.annotation, field.metadata, defaults=defaults)
         properties[json_name] = {"description": descriptions[name], **schema}
-        if field.is_required():
+        if field.is_required() and OptionalInCrd() not in field.metadata:
             required.append(json_name)
         elif defaults:
             properties[json_name] |= _default_keyword(field)

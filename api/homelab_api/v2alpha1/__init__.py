@@ -18,6 +18,7 @@ from homelab_api.v2alpha1.enums import (
     ReclaimPhase,
     ReclaimSource,
     SlotCondition,
+    SlotHealth,
     SlotPhase,
 )
 from homelab_api.v2alpha1.group import Drain, Group, GroupSpec, GroupStatus, NodeTemplate, OnDrainTimeout
@@ -83,6 +84,7 @@ __all__ = [
     "ReclaimSource",
     "ResourceRequirements",
     "SlotCondition",
+    "SlotHealth",
     "SlotPhase",
     "SlotPower",
     "SlotRef",

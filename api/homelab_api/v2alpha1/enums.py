@@ -164,6 +164,17 @@ class GroupHealth(StrEnum):
     """The pool has no slots or no status yet."""
 
 
+class SlotHealth(StrEnum):
+    """Health of a slot's machine. It is only displayed and never used for decisions."""
+
+    HEALTHY = "healthy"
+    """The node's Ready condition is True."""
+    OFFLINE = "offline"
+    """The machine is off, or its node is not Ready."""
+    UNKNOWN = "unknown"
+    """The machine has no heartbeat, but no shutdown has confirmed that it is off."""
+
+
 class Reason(StrEnum):
     """Values of a claim's `status.reason`, which explains its phase."""
 

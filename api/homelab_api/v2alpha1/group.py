@@ -12,7 +12,16 @@ from homelab_api import names
 from homelab_api.core import Taint
 from homelab_api.meta import Conditions, Duration, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import POSITIVE_DURATION, Bounds, CelRule, Fraction, Labels, ListType, Quantities, max_duration
+from homelab_api.schema import (
+    POSITIVE_DURATION,
+    Bounds,
+    CelRule,
+    DecimalOrEmpty,
+    Labels,
+    ListType,
+    Quantities,
+    max_duration,
+)
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, ManagerOutage, Tariff
 from homelab_api.v2alpha1.enums import GroupHealth, NodeObjects
 
@@ -87,9 +96,9 @@ class GroupSpec(Spec):
         ),
     )
 
-    scale_down_utilization_threshold: Fraction | None = None
-    """A machine with a utilization below this fraction may be powered off."""
-    scale_down_gpu_utilization_threshold: Fraction | None = None
+    scale_down_utilization_threshold: DecimalOrEmpty | None = None
+    """A machine with a utilization below this fraction, such as "0.5", may be powered off."""
+    scale_down_gpu_utilization_threshold: DecimalOrEmpty | None = None
     """Like `scaleDownUtilizationThreshold`, for machines with GPUs."""
     scale_down_unneeded_time: Annotated[Duration | None, max_duration()] = None
     """How long a machine must be unneeded before it is powered off."""
@@ -162,7 +171,7 @@ class GroupStatus(KubeModel):
 
 
 class Group(TolerantObject):
-    """A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group`.
+    """A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group` or `group`.
 
     Scaling options that are not set fall back to Cluster Autoscaler's flags.
     """

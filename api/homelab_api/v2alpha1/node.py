@@ -5,7 +5,7 @@ A slot has no field for the desired power state. The machine stays on while an a
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
@@ -17,11 +17,13 @@ from homelab_api.schema import (
     Annotations,
     Bounds,
     CelRule,
+    DecimalOrEmpty,
     DnsLabel,
     DnsSubdomain,
     Labels,
     ListType,
-    Rate,
+    OneOf,
+    OptionalInCrd,
     ResourceList,
     SchemaFrom,
 )
@@ -34,21 +36,27 @@ from homelab_api.v2alpha1.enums import (
     PowerState,
     Reason,
     SlotCondition,
+    SlotHealth,
     SlotPhase,
 )
 from homelab_api.v2alpha1.group import Group, Taints
-from homelab_api.v2alpha1.pod import MinimalPodSpec
-from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, DRIVER_JOB_TTL, Sleep, SlotPower
+from homelab_api.v2alpha1.pod import MIN_JOB_TTL, MinimalPodSpec
+from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, Sleep, SlotPower
 
 Name = Annotated[str, Bounds(max_length=253)]
+
+# The CRD accepts every status that homecluster-dev/homelab-autoscaler may have stored, because the API server would
+# otherwise reject each later status update. Readers drop the values that they do not know.
+_ANY_STRING: Final = SchemaFrom(str)
+_PHASE_OR_EMPTY: Final = OneOf(("", *SlotPhase))
 
 
 class Pricing(KubeModel):
     """Hourly cost of a machine and of a pod, as decimal strings."""
 
-    hourly_rate: Rate = "0"
+    hourly_rate: DecimalOrEmpty = "0"
     """Hourly cost of the machine. The cheapest free machine is powered on first."""
-    pod_rate: Rate = "0"
+    pod_rate: DecimalOrEmpty = "0"
     """Hourly cost of a pod on the machine."""
 
 
@@ -150,7 +158,7 @@ class SlotSpec(Spec):
     @property
     def startup_job_ttl(self) -> int:
         """Seconds for which the finished startup Job is kept."""
-        return self.startup_pod_spec.ttl_seconds_after_finished if self.startup_pod_spec else DRIVER_JOB_TTL
+        return self.startup_pod_spec.job_ttl if self.startup_pod_spec else MIN_JOB_TTL
 
     @property
     def shutdown_timeout(self) -> int:
@@ -175,19 +183,19 @@ class SlotSpec(Spec):
 class LastClaim(KubeModel):
     """Summary of the slot's most recently finished claim. It remains after the claim is garbage collected."""
 
-    name: Name
+    name: Annotated[Name, OptionalInCrd()]
     """Name of the claim."""
     uid: Annotated[str, Bounds(max_length=64)] = ""
     """UID of the claim."""
-    phase: ClaimPhase
+    phase: Annotated[ClaimPhase, OptionalInCrd()]
     """Final phase of the claim."""
     attempt: int = 0
     """Number of this consecutive startup attempt."""
-    call: Call | None = None
+    call: Annotated[Call | None, _ANY_STRING] = None
     """Source of the claim."""
     group: Name = ""
     """Pool that the claim was created for."""
-    reason: Reason | None = None
+    reason: Annotated[Reason | None, _ANY_STRING] = None
     """Why the claim ended."""
     requested_at: Time | None = None
     """When the machine was requested."""
@@ -195,8 +203,12 @@ class LastClaim(KubeModel):
     """Startup deadline, if the machine never became ready."""
     finished_at: Time | None = None
     """When the claim ended."""
-    withdrawn_at: Time | None = None
+    scaled_down_at: Time | None = None
     """When the claim was deleted. Absent if it ended without being deleted."""
+    shutdown_attempts: int = 0
+    """Number of shutdown attempts when the claim ended."""
+    last_shutdown_attempt_at: Time | None = None
+    """When the last of those attempts was made."""
     reached_ready: bool = False
     """Whether the machine became ready."""
     streak_at: Time | None = None
@@ -208,15 +220,15 @@ class LastClaim(KubeModel):
 class SlotTransition(KubeModel):
     """A phase change in the slot's recent history."""
 
-    at: Time
+    at: Annotated[Time, OptionalInCrd()]
     """When the change was recorded."""
-    from_phase: SlotPhase | None = Field(default=None, alias="from")
+    from_phase: Annotated[SlotPhase | None, _PHASE_OR_EMPTY] = Field(default=None, alias="from")
     """Previous phase. Absent for the slot's first phase."""
     to: SlotPhase
     """New phase."""
     claim: Name = ""
     """The claim at that time."""
-    reason: Annotated[str, Bounds(max_length=256)] = ""
+    reason: Annotated[str, Bounds(max_length=320)] = ""
     """Reason for the change."""
 
 
@@ -257,6 +269,12 @@ class SlotStatus(KubeModel):
     """Up to 64 recent changes of `displayStatus`, oldest first. The timeline in the web UI shows them."""
     power_state: PowerState | None = None
     """`on` if the node's Ready condition is True, otherwise `off`. The Observed condition has details."""
+    health: SlotHealth | None = None
+    """`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise `offline`."""
+    last_startup_time: Time | None = None
+    """When the machine last became ready after a startup."""
+    last_shutdown_time: Time | None = None
+    """When the machine was last confirmed to be off after it had been on."""
     phase: SlotPhase | None = None
     """Lifecycle phase of the slot. `displayStatus` is more precise."""
     claim: Name = ""
@@ -265,7 +283,7 @@ class SlotStatus(KubeModel):
     """Summary of the most recently finished claim."""
     last_transition_time: Time | None = None
     """When the phase last changed."""
-    previous_phase: SlotPhase | None = None
+    previous_phase: Annotated[SlotPhase | None, _PHASE_OR_EMPTY] = None
     """The previous phase."""
     recent_transitions: Annotated[list[SlotTransition], ListType("atomic"), Bounds(max_items=512)] = Field(
         default_factory=list
@@ -308,8 +326,20 @@ class Node(TolerantObject):
 
     @property
     def group(self) -> str:
-        """Name of the slot's pool, from its group label, or "" if the label is not set."""
-        return self.metadata.labels.get(names.LABEL_GROUP, "")
+        """Name of the slot's pool, from either of the two group labels, or "" if neither is set."""
+        labels = self.metadata.labels
+        return labels.get(names.LABEL_GROUP) or labels.get(names.LABEL_SHORT_GROUP, "")
+
+    @property
+    def group_conflict(self) -> str:
+        """A message if the two group labels name different pools, otherwise ""."""
+        short = self.metadata.labels.get(names.LABEL_SHORT_GROUP)
+        if not short or short == self.group:
+            return ""
+        return (
+            f'the labels "{names.LABEL_GROUP}: {self.group}" and "{names.LABEL_SHORT_GROUP}: {short}" name different '
+            "pools. Remove one of them, or give both the same value"
+        )
 
     def always_keeps_node(self, group: Group | None) -> bool:
         """Return whether the slot or its pool is configured to keep the core Node while the machine is off."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar
+from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
 
@@ -16,10 +16,14 @@ from homelab_api.schema import (
     Labels,
     LabelValue,
     ListType,
+    NameOrEmpty,
     OneOf,
     Quantities,
     SchemaFrom,
 )
+
+MIN_JOB_TTL: Final = 600
+"""Seconds for which a finished Job is kept at least, so that the operator can read its result after a restart."""
 
 
 class EnvVar(KubeModel):
@@ -265,10 +269,12 @@ class ContainerSpec(KubeModel):
 class MinimalPodSpec(ContainerSpec):
     """The pod of a lifecycle Job: a single container with a restricted set of options."""
 
-    service_account: DnsSubdomain | None = None
+    service_account: NameOrEmpty | None = None
     """ServiceAccount of the pod. It only gets a token if the operator's `--allowed-service-account` flag names it."""
-    ttl_seconds_after_finished: Annotated[int, Bounds(minimum=600, maximum=604800)] = 600
-    """Seconds to keep the finished Job."""
+    priority_class_name: NameOrEmpty | None = None
+    """PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's `--job-priority-class`."""
+    ttl_seconds_after_finished: Annotated[int, Bounds(maximum=2**31 - 1)] = MIN_JOB_TTL
+    """Seconds to keep the finished Job. It is kept for at least 600 seconds, so that its result is not lost."""
     timeout_seconds: Annotated[int, Bounds(minimum=1, maximum=86400)] = 300
     """Timeout of the Job. For a startup, any time above 300 extends the claim's deadline."""
     node_selector: Labels = Field(default_factory=dict)
@@ -279,3 +285,8 @@ class MinimalPodSpec(ContainerSpec):
     """Tolerations, in addition to the default ones for control plane nodes."""
     resources: Annotated[JsonObject | None, SchemaFrom(ResourceRequirements)] = None
     """Requests and limits. Defaults to a request of 10m CPU and a request and limit of 256Mi memory."""
+
+    @property
+    def job_ttl(self) -> int:
+        """Seconds for which the finished Job is kept."""
+        return max(self.ttl_seconds_after_finished, MIN_JOB_TTL)

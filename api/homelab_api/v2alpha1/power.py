@@ -35,8 +35,6 @@ if TYPE_CHECKING:
 _DRIVERS_MODULE: Final = "homelab_api.drivers"
 DEFAULT_TIMEOUT: Final = 300
 """Default timeout of a driver's Job in seconds. A custom pod spec has the same default."""
-DRIVER_JOB_TTL: Final = 600
-"""Seconds for which a driver's finished Job is kept. A custom pod spec has the same default."""
 
 
 def _driver_schema(name: str) -> SchemaFrom:

@@ -16,7 +16,7 @@ spec:
     shortNames:
     - sm
     categories:
-    - homelab
+    - homelab-autoscaler
   scope: Namespaced
   versions:
   - name: v1beta1

@@ -17,7 +17,7 @@ spec:
     - pool
     - pools
     categories:
-    - homelab
+    - homelab-autoscaler
   scope: Namespaced
   versions:
   - name: v2alpha1
@@ -26,7 +26,8 @@ spec:
     schema:
       openAPIV3Schema:
         type: object
-        description: 'A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group`.
+        description: 'A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group`
+          or `group`.
 
 
           Scaling options that are not set fall back to Cluster Autoscaler''s flags.'
@@ -50,25 +51,23 @@ spec:
             type: object
             properties:
               scaleDownUtilizationThreshold:
-                description: A machine with a utilization below this fraction may be powered off.
+                description: A machine with a utilization below this fraction, such as "0.5", may be powered off.
                 type: string
-                maxLength: 16
-                minLength: 1
+                maxLength: 32
                 x-kubernetes-validations:
-                - rule: self.matches('^(0([.][0-9]+)?|1([.]0+)?)$')
-                  message: 'not a fraction: use a quoted decimal number from 0 to 1, such as "0.5"'
-                  messageExpression: '''"'' + self + ''" is not a fraction: use a quoted decimal number from 0 to
-                    1, such as "0.5"'''
+                - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
+                  message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                  messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5"
+                    or "0.012"'''
               scaleDownGpuUtilizationThreshold:
                 description: Like `scaleDownUtilizationThreshold`, for machines with GPUs.
                 type: string
-                maxLength: 16
-                minLength: 1
+                maxLength: 32
                 x-kubernetes-validations:
-                - rule: self.matches('^(0([.][0-9]+)?|1([.]0+)?)$')
-                  message: 'not a fraction: use a quoted decimal number from 0 to 1, such as "0.5"'
-                  messageExpression: '''"'' + self + ''" is not a fraction: use a quoted decimal number from 0 to
-                    1, such as "0.5"'''
+                - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
+                  message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                  messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5"
+                    or "0.012"'''
               scaleDownUnneededTime:
                 description: How long a machine must be unneeded before it is powered off.
                 x-kubernetes-int-or-string: true
@@ -157,6 +156,11 @@ spec:
                           a letter or digit at each end'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                           dashes, dots and underscores, with a letter or digit at each end'''
+                    timeAdded:
+                      description: When the taint was added.
+                      type: string
+                      format: date-time
+                      maxLength: 64
                   required:
                   - key
                   - effect
@@ -204,6 +208,11 @@ spec:
                           a letter or digit at each end'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                           dashes, dots and underscores, with a letter or digit at each end'''
+                    timeAdded:
+                      description: When the taint was added.
+                      type: string
+                      format: date-time
+                      maxLength: 64
                   required:
                   - key
                   - effect
@@ -361,6 +370,11 @@ spec:
                               with a letter or digit at each end'
                             messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                               dashes, dots and underscores, with a letter or digit at each end'''
+                        timeAdded:
+                          description: When the taint was added.
+                          type: string
+                          format: date-time
+                          maxLength: 64
                       required:
                       - key
                       - effect
@@ -623,6 +637,10 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.type=="Frozen")].status
       description: Whether power operations are frozen. The Frozen condition gives the reason and end time.
+    - name: LastScale
+      type: date
+      jsonPath: .status.lastScaleAt
+      description: Time since the target size changed.
     - name: Last-Action
       type: string
       jsonPath: .status.lastScaleAction

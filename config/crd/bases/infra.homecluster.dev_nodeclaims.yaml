@@ -16,8 +16,9 @@ spec:
     shortNames:
     - claim
     - claims
+    - nc
     categories:
-    - homelab
+    - homelab-autoscaler
   scope: Namespaced
   versions:
   - name: v2alpha1

@@ -17,7 +17,7 @@ spec:
     - reclaim
     - reclaims
     categories:
-    - homelab
+    - homelab-autoscaler
   scope: Namespaced
   versions:
   - name: v2alpha1

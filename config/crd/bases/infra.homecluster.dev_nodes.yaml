@@ -17,7 +17,7 @@ spec:
     - slot
     - slots
     categories:
-    - homelab
+    - homelab-autoscaler
   scope: Namespaced
   versions:
   - name: v2alpha1
@@ -4086,19 +4086,29 @@ spec:
                       flag names it.
                     type: string
                     maxLength: 253
-                    minLength: 1
                     x-kubernetes-validations:
-                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                    - rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
+                  priorityClassName:
+                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's
+                      `--job-priority-class`.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')
                       message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
                         or digit at each end'
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, with a letter or digit at each end'''
                   ttlSecondsAfterFinished:
-                    description: Seconds to keep the finished Job.
+                    description: Seconds to keep the finished Job. It is kept for at least 600 seconds, so that
+                      its result is not lost.
                     type: integer
                     format: int64
-                    minimum: 600
-                    maximum: 604800
+                    maximum: 2147483647
                     default: 600
                   timeoutSeconds:
                     description: Timeout of the Job. For a startup, any time above 300 extends the claim's deadline.
@@ -4454,19 +4464,29 @@ spec:
                       flag names it.
                     type: string
                     maxLength: 253
-                    minLength: 1
                     x-kubernetes-validations:
-                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                    - rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
+                  priorityClassName:
+                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's
+                      `--job-priority-class`.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')
                       message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
                         or digit at each end'
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, with a letter or digit at each end'''
                   ttlSecondsAfterFinished:
-                    description: Seconds to keep the finished Job.
+                    description: Seconds to keep the finished Job. It is kept for at least 600 seconds, so that
+                      its result is not lost.
                     type: integer
                     format: int64
-                    minimum: 600
-                    maximum: 604800
+                    maximum: 2147483647
                     default: 600
                   timeoutSeconds:
                     description: Timeout of the Job. For a startup, any time above 300 extends the claim's deadline.
@@ -4822,19 +4842,29 @@ spec:
                       flag names it.
                     type: string
                     maxLength: 253
-                    minLength: 1
                     x-kubernetes-validations:
-                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                    - rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
+                  priorityClassName:
+                    description: PriorityClass of the pod, except `system-node-critical`. Defaults to the operator's
+                      `--job-priority-class`.
+                    type: string
+                    maxLength: 253
+                    x-kubernetes-validations:
+                    - rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$')
                       message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
                         or digit at each end'
                       messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
                         dashes and dots, with a letter or digit at each end'''
                   ttlSecondsAfterFinished:
-                    description: Seconds to keep the finished Job.
+                    description: Seconds to keep the finished Job. It is kept for at least 600 seconds, so that
+                      its result is not lost.
                     type: integer
                     format: int64
-                    minimum: 600
-                    maximum: 604800
+                    maximum: 2147483647
                     default: 600
                   timeoutSeconds:
                     description: Timeout of the Job. For a startup, any time above 300 extends the claim's deadline.
@@ -5073,24 +5103,22 @@ spec:
                   hourlyRate:
                     description: Hourly cost of the machine. The cheapest free machine is powered on first.
                     type: string
-                    maxLength: 16
-                    minLength: 1
+                    maxLength: 32
                     x-kubernetes-validations:
-                    - rule: self.matches('^[0-9]+([.][0-9]+)?$')
-                      message: 'not a rate: use a quoted decimal number, such as "0.012"'
-                      messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as
-                        "0.012"'''
+                    - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
+                      message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as
+                        "0.5" or "0.012"'''
                     default: '0'
                   podRate:
                     description: Hourly cost of a pod on the machine.
                     type: string
-                    maxLength: 16
-                    minLength: 1
+                    maxLength: 32
                     x-kubernetes-validations:
-                    - rule: self.matches('^[0-9]+([.][0-9]+)?$')
-                      message: 'not a rate: use a quoted decimal number, such as "0.012"'
-                      messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as
-                        "0.012"'''
+                    - rule: self.matches('^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$')
+                      message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as
+                        "0.5" or "0.012"'''
                     default: '0'
               watts:
                 description: Estimated power consumption, for the energy report.
@@ -5233,6 +5261,11 @@ spec:
                           a letter or digit at each end'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                           dashes, dots and underscores, with a letter or digit at each end'''
+                    timeAdded:
+                      description: When the taint was added.
+                      type: string
+                      format: date-time
+                      maxLength: 64
                   required:
                   - key
                   - effect
@@ -5276,6 +5309,11 @@ spec:
                           a letter or digit at each end'
                         messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits,
                           dashes, dots and underscores, with a letter or digit at each end'''
+                    timeAdded:
+                      description: When the taint was added.
+                      type: string
+                      format: date-time
+                      maxLength: 64
                   required:
                   - key
                   - effect
@@ -5390,6 +5428,24 @@ spec:
                 enum:
                 - 'on'
                 - 'off'
+              health:
+                description: '`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise
+                  `offline`.'
+                type: string
+                enum:
+                - healthy
+                - offline
+                - unknown
+              lastStartupTime:
+                description: When the machine last became ready after a startup.
+                type: string
+                format: date-time
+                maxLength: 64
+              lastShutdownTime:
+                description: When the machine was last confirmed to be off after it had been on.
+                type: string
+                format: date-time
+                maxLength: 64
               phase:
                 description: Lifecycle phase of the slot. `displayStatus` is more precise.
                 type: string
@@ -5432,14 +5488,7 @@ spec:
                   call:
                     description: Source of the claim.
                     type: string
-                    enum:
-                    - IncreaseSize
-                    - Manual
-                    - Schedule
-                    - Adopt
-                    - ManualPowerOn
-                    - DeleteNodes
-                    - DecreaseTargetSize
+                    maxLength: 1024
                   group:
                     description: Pool that the claim was created for.
                     type: string
@@ -5447,31 +5496,7 @@ spec:
                   reason:
                     description: Why the claim ended.
                     type: string
-                    enum:
-                    - StartupJobCreated
-                    - MachineReady
-                    - MachineAdopted
-                    - DeadlineExceeded
-                    - AttemptLimitExceeded
-                    - StartupJobFailed
-                    - StartupJobTimeout
-                    - ReadinessGateTimeout
-                    - StuckTransition
-                    - InvalidSlot
-                    - SlotLocked
-                    - MachineGone
-                    - Superseded
-                    - SlotDeleted
-                    - EmergencyReclaim
-                    - ShutdownJobFailed
-                    - ShutdownJobTimeout
-                    - NodeDeleted
-                    - CancelledByDecreaseTargetSize
-                    - DeletedByHand
-                    - ScheduleEnded
-                    - KillSwitch
-                    - Expired
-                    - Abandoned
+                    maxLength: 1024
                   requestedAt:
                     description: When the machine was requested.
                     type: string
@@ -5487,8 +5512,17 @@ spec:
                     type: string
                     format: date-time
                     maxLength: 64
-                  withdrawnAt:
+                  scaledDownAt:
                     description: When the claim was deleted. Absent if it ended without being deleted.
+                    type: string
+                    format: date-time
+                    maxLength: 64
+                  shutdownAttempts:
+                    description: Number of shutdown attempts when the claim ended.
+                    type: integer
+                    format: int64
+                  lastShutdownAttemptAt:
+                    description: When the last of those attempts was made.
                     type: string
                     format: date-time
                     maxLength: 64
@@ -5521,9 +5555,6 @@ spec:
                         - measured
                         - declared
                         - mixed
-                required:
-                - name
-                - phase
               lastTransitionTime:
                 description: When the phase last changed.
                 type: string
@@ -5533,6 +5564,7 @@ spec:
                 description: The previous phase.
                 type: string
                 enum:
+                - ''
                 - 'off'
                 - pending
                 - booting
@@ -5554,6 +5586,7 @@ spec:
                       description: Previous phase. Absent for the slot's first phase.
                       type: string
                       enum:
+                      - ''
                       - 'off'
                       - pending
                       - booting
@@ -5577,9 +5610,8 @@ spec:
                     reason:
                       description: Reason for the change.
                       type: string
-                      maxLength: 256
+                      maxLength: 320
                   required:
-                  - at
                   - to
                 x-kubernetes-list-type: atomic
                 maxItems: 512
@@ -5863,18 +5895,22 @@ spec:
       type: string
       jsonPath: .status.displayStatus
       description: What is happening to the machine.
+    - name: Powerstate
+      type: string
+      jsonPath: .status.powerState
+      description: '`on` if the node is Ready, otherwise `off`.'
     - name: Phase
       type: string
       jsonPath: .status.phase
       description: Phase of the slot.
-    - name: Power
-      type: string
-      jsonPath: .status.conditions[?(@.type=="Observed")].reason
-      description: 'Observed state of the machine: On, OnNotReady, NoHeartbeat, Off, NoNode or Unknown.'
     - name: Group
       type: string
-      jsonPath: .metadata.labels.infra\.homecluster\.dev/group
+      jsonPath: .metadata.labels['infra\.homecluster\.dev/group','group']
       description: The pool.
+    - name: Zone
+      type: string
+      jsonPath: .spec.nodeLabels.topology\.kubernetes\.io/zone
+      description: The zone in `spec.nodeLabels`.
     - name: Claim
       type: string
       jsonPath: .status.claim
@@ -5883,7 +5919,7 @@ spec:
       type: date
       jsonPath: .status.displayStatusSince
       description: Time since the status changed.
-    - name: 24h
+    - name: On24h
       type: integer
       jsonPath: .status.activationsLast24H
       description: Boots in the last 24 hours.
@@ -5891,6 +5927,11 @@ spec:
       type: date
       jsonPath: .metadata.creationTimestamp
       description: Time since the object was created.
+    - name: Observed
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Observed")].reason
+      description: 'Observed state of the machine: On, OnNotReady, NoHeartbeat, Off, NoNode or Unknown.'
+      priority: 1
     - name: Usable
       type: string
       jsonPath: .status.conditions[?(@.type=="Usable")].message

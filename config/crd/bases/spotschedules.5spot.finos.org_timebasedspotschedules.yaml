@@ -16,7 +16,7 @@ spec:
     shortNames:
     - tbss
     categories:
-    - homelab
+    - homelab-autoscaler
   scope: Namespaced
   versions:
   - name: v1alpha1

@@ -44,6 +44,8 @@ def find_config_error(deps: Dependencies, policy: PodPolicy, snapshot: SlotSnaps
     if name_violation := deps.protection.name_violation(snapshot.node_name):
         message = f"spec.kubernetesNodeName: {name_violation}. Change the name, or add a pattern"
         return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNotAllowed", message)
+    if slot.group_conflict:
+        return new_condition(SlotCondition.INVALID_SLOT, True, "GroupLabelsDiffer", slot.group_conflict)
     # A slot that is being deleted must still be shut down, so the slot controller gives it a default Group.
     if not slot.group and not slot.deleting:
         return new_condition(
@@ -59,7 +61,7 @@ def find_config_error(deps: Dependencies, policy: PodPolicy, snapshot: SlotSnaps
             True,
             "GroupNotFound",
             f'Group "{slot.group}" does not exist in namespace "{slot.namespace}". Create it, or correct the '
-            'slot\'s label "infra.homecluster.dev/group"',
+            'slot\'s label "infra.homecluster.dev/group" or "group"',
         )
     return _invalid_slot_condition(deps, policy, snapshot, snapshot.group)
 

@@ -30,6 +30,7 @@ def jobs_policy(install: InstallNamespaces) -> Policy:
     """Return the policy, which applies in all namespaces."""
     reserved = ["kube-system", install.manager, names.AGENT_NAMESPACE]
     account = or_default("variables.spec.serviceAccountName", "'default'")
+    priority_class = or_default("variables.spec.priorityClassName", "''")
     is_mounted = "variables.projections.exists(sources, sources.exists(s, has(s.serviceAccountToken)))"
     return Policy(
         name=JOBS_POLICY,
@@ -59,6 +60,11 @@ def jobs_policy(install: InstallNamespaces) -> Policy:
                 "!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims)"
                 f" && !{or_default('object.spec.manualSelector', 'false')}",
                 f"{_SUBJECT} cannot set nodeName, resourceClaims or manualSelector",
+            ),
+            require(
+                f"{priority_class} != '{names.FORBIDDEN_PRIORITY_CLASS}'",
+                f"{_SUBJECT} cannot use the PriorityClass {names.FORBIDDEN_PRIORITY_CLASS}. Use "
+                "system-cluster-critical",
             ),
             require(
                 f"!{or_default('variables.spec.automountServiceAccountToken', 'true')}"

@@ -54,7 +54,8 @@ class JobOptions:
         driver_image: Returns the image with the power drivers. It is the operator's own image, which the operator
             looks up when it becomes the leader.
         image_node: The operator's Node, which is certain to have that image, or "" if unknown.
-        priority_class: Keeps the Job schedulable when the cluster is full. "" uses the default priority.
+        priority_class: Keeps the Job schedulable when the cluster is full. "" uses the default priority. A slot's pod
+            spec can override it.
     """
 
     service_account: str = "homelab-autoscaler-job"
@@ -122,7 +123,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
             "suspend": operation != names.JOB_TYPE_PROBE,
             "backoffLimit": 0,
             "activeDeadlineSeconds": pod.timeout_seconds,
-            "ttlSecondsAfterFinished": pod.ttl_seconds_after_finished,
+            "ttlSecondsAfterFinished": pod.job_ttl,
             "template": {
                 "metadata": {"labels": labels, "annotations": annotations},
                 "spec": pod_spec,
@@ -177,8 +178,8 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
     if pod.service_account and token_not_mounted_reason(pod, options.token_accounts) is None:
         mount_service_account_token(spec, pod)
     _report_logs_on_error(spec, except_container=CONTAINER if command.request is not None else "")
-    if options.priority_class:
-        spec["priorityClassName"] = options.priority_class
+    if priority_class := pod.priority_class_name or options.priority_class:
+        spec["priorityClassName"] = priority_class
     return spec
 
 

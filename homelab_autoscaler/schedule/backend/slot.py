@@ -70,6 +70,7 @@ _REQUEUE_DELAY: Final = timedelta(seconds=1)
 _OBSTACLE_REASONS: Final = {
     ObstacleKind.DELETING: MachineReason.INVALID_SLOT,
     ObstacleKind.SHARED_NODE: MachineReason.INVALID_SLOT,
+    ObstacleKind.GROUP_CONFLICT: MachineReason.INVALID_SLOT,
     ObstacleKind.NEWER_SCHEMA: MachineReason.INVALID_SLOT,
     ObstacleKind.PAUSED: MachineReason.SLOT_PAUSED,
     ObstacleKind.EXHAUSTED: MachineReason.EXHAUSTED,

@@ -52,8 +52,8 @@ def assert_shutdown_completes(cluster, claim):
     assert cluster.commands() == ["on", "off"]
     last = cluster.slot().status.last_claim
     assert last.reason == "ScheduleEnded"
-    assert last.withdrawn_at is not None
-    assert last.withdrawn_at < last.finished_at
+    assert last.scaled_down_at is not None
+    assert last.scaled_down_at < last.finished_at
 
 
 @pytest.mark.requirement("CLAIM-158")

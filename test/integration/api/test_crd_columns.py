@@ -71,10 +71,12 @@ def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
         "Name": "w1",
         "Status": "NotReady",
         "Phase": "booting",
-        "Power": "OnNotReady",
+        "Powerstate": "off",
+        "Observed": "OnNotReady",
+        "Zone": None,
         "Group": "rack",
         "Claim": "w1-7f4b9c00",
-        "24h": 3,
+        "On24h": 3,
         "Usable": "no network",
         "Node": "node-1",
         "Last-Claim": "w1-00000000",
@@ -149,6 +151,7 @@ def test_group_columns_show_sizes(table):
         "Target": 0,
         "Health": "healthy",
         "Frozen": "True",
+        "LastScale": None,
         "Last-Action": "1 -> 0",
     }
 

@@ -63,7 +63,7 @@ from homelab_api.v2alpha1 import (
 from homelab_api.v2alpha1.group import DEFAULT_READINESS_TAINTS
 
 TIMESTAMP = datetime(2026, 3, 4, 9, 38, 15, 250000, tzinfo=UTC)
-TAINT = DEFAULT_READINESS_TAINTS[1].model_copy(update={"value": "x"})
+TAINT = DEFAULT_READINESS_TAINTS[1].model_copy(update={"value": "x", "time_added": TIMESTAMP})
 CONDITION = Condition(
     type="Ready",
     status="Unknown",
@@ -82,6 +82,7 @@ POD = MinimalPodSpec(
         Volume(name="config", mount_path="/config", config_map_name="bmc"),
     ],
     service_account="power",
+    priority_class_name="high",
     ttl_seconds_after_finished=700,
     timeout_seconds=90,
     node_selector={"role": "infra"},
@@ -204,7 +205,9 @@ FULL_OBJECTS = [
                 requested_at=TIMESTAMP,
                 deadline_at=TIMESTAMP,
                 finished_at=TIMESTAMP,
-                withdrawn_at=TIMESTAMP,
+                scaled_down_at=TIMESTAMP,
+                shutdown_attempts=1,
+                last_shutdown_attempt_at=TIMESTAMP,
                 reached_ready=True,
                 streak_at=TIMESTAMP,
                 energy=CLAIM_ENERGY,
@@ -224,6 +227,9 @@ FULL_OBJECTS = [
             meters={"verified": ["0123456789ab"], "withdrawnAt": TIMESTAMP},
             activations_total=7,
             activations_last24_h=1,
+            health="healthy",
+            last_startup_time=TIMESTAMP,
+            last_shutdown_time=TIMESTAMP,
             conditions=[CONDITION],
             observed_generation=2,
         ),

@@ -142,10 +142,10 @@ INVALID_CASES = [
     (
         NODES,
         "w1",
-        {"shutdownPodSpec": POD | {"ttlSecondsAfterFinished": 10}},
-        "spec.shutdownPodSpec.ttlSecondsAfterFinished",
-        "10",
-        "greater than or equal to 600",
+        {"shutdownPodSpec": POD | {"priorityClassName": "Very High"}},
+        "spec.shutdownPodSpec.priorityClassName",
+        '"Very High"',
+        "lower-case letters",
     ),
     (
         NODES,

@@ -165,7 +165,7 @@ def toggle_window(state):
                 store(entry.kind, {**body, "metadata": _shift_before_change(body["metadata"], "deletionTimestamp")})
             )
         elif entry.kind == "Node" and body["status"].get("lastClaim"):
-            last = _shift_before_change(body["status"]["lastClaim"], "withdrawnAt")
+            last = _shift_before_change(body["status"]["lastClaim"], "scaledDownAt")
             changed.append(store(entry.kind, {**body, "status": {**body["status"], "lastClaim": last}}))
     window = state.window._replace(open=is_open, dismissed=Dismissed.NO)
     after = state._replace(objects=_replace_objects(state, changed), window=window)

@@ -26,7 +26,7 @@ from harness.scenarios.lifecycle import wait_until_off
 from harness.scenarios.result import CANARY_PASSWORD, ScenarioRun
 
 from homelab_api.core import Secret
-from homelab_api.v2alpha1.power import DRIVER_JOB_TTL
+from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.provider.errors import CallError
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
@@ -253,8 +253,8 @@ class VirtualRunner:
             try:
                 scenario.run(pool, MACHINE)
                 (scenario.wait_for_end or wait_until_off)(pool, MACHINE)
-                if scenario.slot.get("driver") and boot_seconds_for(scenario) >= DRIVER_JOB_TTL / 4:
-                    pool.settle(DRIVER_JOB_TTL)  # Otherwise a Job could expire in only one of the idle periods below.
+                if scenario.slot.get("driver") and boot_seconds_for(scenario) >= MIN_JOB_TTL / 4:
+                    pool.settle(MIN_JOB_TTL)  # Otherwise a Job could expire in only one of the idle periods below.
                 pool.settle(IDLE_SECONDS_AFTER_FAULT if first_injector.triggered.is_set() else IDLE_SECONDS)
                 ended_at = cluster.time.now()
             except AssertionError as error:

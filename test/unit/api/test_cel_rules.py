@@ -34,7 +34,7 @@ def violations(rules, value):
     ]
 
 
-QUANTITY, FRACTION, RATE = map(rules_of, (schema.Quantity, schema.Fraction, schema.Rate))
+QUANTITY, DECIMAL, RATE = map(rules_of, (schema.Quantity, schema.DecimalOrEmpty, schema.Rate))
 DURATION = [schema.DURATION_RULE]
 GROUP_NAME = rules_of(schema.GroupName)
 KEY, VALUE, LABEL, SUBDOMAIN = map(rules_of, (schema.LabelKey, schema.LabelValue, schema.DnsLabel, schema.DnsSubdomain))
@@ -47,7 +47,7 @@ SLOT_NAME = rules_of_field(SlotRef, "name")
     ("rules", "admitted"),
     [
         (QUANTITY, ["16", "500m", "32Gi", "1.5", ".5", "1e3", "2E6", "0", "1k"]),
-        (FRACTION, ["0", "0.5", "1", "1.0", "0.05"]),
+        (DECIMAL, ["0", "0.5", "1.0", "70", ".5", "5e-1", ""]),
         (RATE, ["0", "0.012", "12"]),
         (DURATION, ["10s", "12m10s", "1h", "1.5h", "100ms", "0s"]),
         (KEY, ["gpu", "example.com/gpu", "node.cilium.io/agent-not-ready", f"{'a.' * 126}b/k"]),
@@ -70,7 +70,7 @@ def test_valid_values_are_accepted(rules, admitted):
     ("rules", "refused", "fix"),
     [
         (QUANTITY, ["16 cores", "", "-1", "1Gib", "two", "1 Gi", "1e", "."], '"500m" or "32Gi"'),
-        (FRACTION, ["1.5", "-0.1", "50%", "1.01", "", ".5"], 'such as "0.5"'),
+        (DECIMAL, ["-0.1", "50%", ".", "NaN", "0,5"], 'such as "0.5"'),
         (RATE, ["cheap", "-1", "1,5", ""], 'such as "0.012"'),
         (DURATION, ["10", 10, "ten", "10 s", "-5m", "s", "", "5d", "99999999h"], "such as 90s or 12m10s"),
         (KEY, ["bad key", "/x", "x/", "", "a/b/c", "a..b/c", "-a/c", f"{'a.' * 127}b/k"], "DOMAIN/NAME"),

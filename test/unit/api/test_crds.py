@@ -175,9 +175,9 @@ def test_every_cel_rule_has_single_line_message():
 @pytest.mark.parametrize(
     ("kind", "columns", "wide"),
     [
-        ("Node", "Status Phase Power Group Claim Since 24h Age", "Usable Node Last-Claim Reason"),
+        ("Node", "Status Powerstate Phase Group Zone Claim Since On24h Age", "Observed Usable Node Last-Claim Reason"),
         ("NodeClaim", "Slot Phase Attempt Reason Deadline Deleted Expires Age", "Source Node Job Message"),
-        ("Group", "Slots On Off Target Health Frozen Last-Action Age", ""),
+        ("Group", "Slots On Off Target Health Frozen LastScale Last-Action Age", ""),
         ("NodeReclaim", "Phase Source Reason Age", ""),
         ("TimeBasedSpotSchedule", "Active Enabled Timezone NextTransition Age", ""),
         ("ScheduledMachine", "Phase InSchedule Enabled Schedule_Days Schedule_Hours KillSwitch Next Age", ""),
@@ -201,8 +201,8 @@ def test_printer_columns_reference_existing_fields():
                 assert shown["field"] in {"status", "reason", "message"}
                 continue
             node = root
-            for name in column.path.strip(".").split("."):
-                node = node["properties"][name]
+            for name in re.split(r"(?<!\\)\.", column.path.strip(".")):
+                node = node.get("additionalProperties") or node["properties"][name]
             for plain in ("integer", "boolean"):
                 assert (column.type == plain) == (node.get("type") == plain), column.name
 
@@ -238,11 +238,6 @@ def test_slot_spec_has_no_desired_state_field():
     spec = dict(root_schemas())["Node"]["properties"]["spec"]["properties"]
     assert not {name for name in spec if "desired" in name.lower() or "state" in name.lower()}
     assert spec["power"]["type"] == "object", "spec.power configures drivers, not a desired state"
-
-
-def test_taint_schema_has_only_key_effect_and_value():
-    taint = dict(root_schemas())["Group"]["properties"]["spec"]["properties"]["nodeTaints"]["items"]
-    assert set(taint["properties"]) == {"key", "effect", "value"}
 
 
 class Undescribed(KubeModel):

@@ -33,6 +33,8 @@ HISTORY = {
     "activations_total",
     "activations_last24_h",
     "previous_phase",
+    "last_startup_time",
+    "last_shutdown_time",
 }
 HISTORY_ON_THE_WIRE = {
     "displayStatusHistory",
@@ -41,6 +43,8 @@ HISTORY_ON_THE_WIRE = {
     "activationsTotal",
     "activationsLast24H",
     "previousPhase",
+    "lastStartupTime",
+    "lastShutdownTime",
 }
 
 READABLE_STATUS_FIELDS = {
@@ -109,7 +113,6 @@ SINGLE_WRITER_FIELDS = (
     "displayStatus",
     "drainTimeout",
     "finishedAt",
-    "health",
     "inheritedDebt",
     "lastClaim",
     "lastScaleAt",

@@ -108,7 +108,7 @@ def test_completion_without_ready_does_not_reset_attempts(make):
 @pytest.mark.parametrize(("deleting", "deleted_at"), [(True, -1), (False, None)])
 def test_summary_records_deletion_time(make, deleting, deleted_at):
     claim = make.claim(phase="failed", reason="MachineGone", deleting=deleting, finishedAt=make.at(0).isoformat())
-    assert summarize_claim(claim, None).withdrawn_at == (make.at(deleted_at) if deleted_at else None)
+    assert summarize_claim(claim, None).scaled_down_at == (make.at(deleted_at) if deleted_at else None)
 
 
 @pytest.mark.requirement("CLAIM-131")

@@ -18,7 +18,7 @@ spec:
   group: infra.homecluster.dev
   names:
     categories:
-      - homelab
+      - homelab-autoscaler
     kind: Group
     listKind: GroupList
     plural: groups
@@ -53,6 +53,10 @@ spec:
           jsonPath: '.status.conditions[?(@.type=="Frozen")].status'
           name: Frozen
           type: string
+        - description: 'Time since the target size changed.'
+          jsonPath: '.status.lastScaleAt'
+          name: LastScale
+          type: date
         - description: 'The last change of the target size.'
           jsonPath: '.status.lastScaleAction'
           name: Last-Action
@@ -65,7 +69,7 @@ spec:
       schema:
         openAPIV3Schema:
           description: |-
-            A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group`.
+            A pool of machines. A slot joins the pool through the label `infra.homecluster.dev/group` or `group`.
 
             Scaling options that are not set fall back to Cluster Autoscaler's flags.
           properties:
@@ -256,6 +260,11 @@ spec:
                           - message: 'not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'
                             messageExpression: '''"'' + self + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
+                      timeAdded:
+                        description: 'When the taint was added.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
                       value:
                         description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
@@ -294,6 +303,11 @@ spec:
                           - message: 'not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'
                             messageExpression: '''"'' + self + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
+                      timeAdded:
+                        description: 'When the taint was added.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
                       value:
                         description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
@@ -314,13 +328,12 @@ spec:
                   x-kubernetes-list-type: map
                 scaleDownGpuUtilizationThreshold:
                   description: 'Like `scaleDownUtilizationThreshold`, for machines with GPUs.'
-                  maxLength: 16
-                  minLength: 1
+                  maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: 'not a fraction: use a quoted decimal number from 0 to 1, such as "0.5"'
-                      messageExpression: '''"'' + self + ''" is not a fraction: use a quoted decimal number from 0 to 1, such as "0.5"'''
-                      rule: 'self.matches(''^(0([.][0-9]+)?|1([.]0+)?)$'')'
+                    - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
+                      rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
                 scaleDownUnneededTime:
                   description: 'How long a machine must be unneeded before it is powered off.'
                   maxLength: 32
@@ -344,14 +357,13 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
                       rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 scaleDownUtilizationThreshold:
-                  description: 'A machine with a utilization below this fraction may be powered off.'
-                  maxLength: 16
-                  minLength: 1
+                  description: 'A machine with a utilization below this fraction, such as "0.5", may be powered off.'
+                  maxLength: 32
                   type: string
                   x-kubernetes-validations:
-                    - message: 'not a fraction: use a quoted decimal number from 0 to 1, such as "0.5"'
-                      messageExpression: '''"'' + self + ''" is not a fraction: use a quoted decimal number from 0 to 1, such as "0.5"'''
-                      rule: 'self.matches(''^(0([.][0-9]+)?|1([.]0+)?)$'')'
+                    - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                      messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
+                      rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
                 template:
                   description: 'Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity` on slots.'
                   properties:
@@ -422,6 +434,11 @@ spec:
                               - message: 'not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'
                                 messageExpression: '''"'' + self + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'''
                                 rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
+                          timeAdded:
+                            description: 'When the taint was added.'
+                            format: date-time
+                            maxLength: 64
+                            type: string
                           value:
                             description: 'Optional value. It is not part of the taint''s identity.'
                             maxLength: 63
@@ -589,13 +606,14 @@ spec:
   group: infra.homecluster.dev
   names:
     categories:
-      - homelab
+      - homelab-autoscaler
     kind: NodeClaim
     listKind: NodeClaimList
     plural: nodeclaims
     shortNames:
       - claim
       - claims
+      - nc
     singular: nodeclaim
   scope: Namespaced
   versions:
@@ -1013,7 +1031,7 @@ spec:
   group: infra.homecluster.dev
   names:
     categories:
-      - homelab
+      - homelab-autoscaler
     kind: NodeReclaim
     listKind: NodeReclaimList
     plural: nodereclaims
@@ -1197,7 +1215,7 @@ spec:
   group: infra.homecluster.dev
   names:
     categories:
-      - homelab
+      - homelab-autoscaler
     kind: Node
     listKind: NodeList
     plural: nodes
@@ -1212,17 +1230,21 @@ spec:
           jsonPath: '.status.displayStatus'
           name: Status
           type: string
+        - description: '`on` if the node is Ready, otherwise `off`.'
+          jsonPath: '.status.powerState'
+          name: Powerstate
+          type: string
         - description: 'Phase of the slot.'
           jsonPath: '.status.phase'
           name: Phase
           type: string
-        - description: 'Observed state of the machine: On, OnNotReady, NoHeartbeat, Off, NoNode or Unknown.'
-          jsonPath: '.status.conditions[?(@.type=="Observed")].reason'
-          name: Power
-          type: string
         - description: 'The pool.'
-          jsonPath: '.metadata.labels.infra\.homecluster\.dev/group'
+          jsonPath: '.metadata.labels[''infra\.homecluster\.dev/group'',''group'']'
           name: Group
+          type: string
+        - description: 'The zone in `spec.nodeLabels`.'
+          jsonPath: '.spec.nodeLabels.topology\.kubernetes\.io/zone'
+          name: Zone
           type: string
         - description: 'The active claim for the machine.'
           jsonPath: '.status.claim'
@@ -1234,12 +1256,17 @@ spec:
           type: date
         - description: 'Boots in the last 24 hours.'
           jsonPath: '.status.activationsLast24H'
-          name: '24h'
+          name: On24h
           type: integer
         - description: 'Time since the object was created.'
           jsonPath: '.metadata.creationTimestamp'
           name: Age
           type: date
+        - description: 'Observed state of the machine: On, OnNotReady, NoHeartbeat, Off, NoNode or Unknown.'
+          jsonPath: '.status.conditions[?(@.type=="Observed")].reason'
+          name: Observed
+          priority: 1
+          type: string
         - description: 'Why the node cannot accept pods, if it cannot.'
           jsonPath: '.status.conditions[?(@.type=="Usable")].message'
           name: Usable
@@ -1382,6 +1409,11 @@ spec:
                           - message: 'not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'
                             messageExpression: '''"'' + self + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
+                      timeAdded:
+                        description: 'When the taint was added.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
                       value:
                         description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
@@ -4871,23 +4903,21 @@ spec:
                     hourlyRate:
                       default: '0'
                       description: 'Hourly cost of the machine. The cheapest free machine is powered on first.'
-                      maxLength: 16
-                      minLength: 1
+                      maxLength: 32
                       type: string
                       x-kubernetes-validations:
-                        - message: 'not a rate: use a quoted decimal number, such as "0.012"'
-                          messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as "0.012"'''
-                          rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
+                        - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                          messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
+                          rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
                     podRate:
                       default: '0'
                       description: 'Hourly cost of a pod on the machine.'
-                      maxLength: 16
-                      minLength: 1
+                      maxLength: 32
                       type: string
                       x-kubernetes-validations:
-                        - message: 'not a rate: use a quoted decimal number, such as "0.012"'
-                          messageExpression: '''"'' + self + ''" is not a rate: use a quoted decimal number, such as "0.012"'''
-                          rule: 'self.matches(''^[0-9]+([.][0-9]+)?$'')'
+                        - message: 'not a decimal number: use a quoted number such as "0.5" or "0.012"'
+                          messageExpression: '''"'' + self + ''" is not a decimal number: use a quoted number such as "0.5" or "0.012"'''
+                          rule: 'self.matches(''^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$'')'
                   type: object
                 reclaimPodSpec:
                   description: 'Custom pod that makes a reclaimed machine leave the cluster without powering it off.'
@@ -4957,6 +4987,14 @@ spec:
                         - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
+                    priorityClassName:
+                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to the operator''s `--job-priority-class`.'
+                      maxLength: 253
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                          rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$'')'
                     resources:
                       description: 'Requests and limits. Defaults to a request of 10m CPU and a request and limit of 256Mi memory.'
                       properties:
@@ -5026,12 +5064,11 @@ spec:
                     serviceAccount:
                       description: 'ServiceAccount of the pod. It only gets a token if the operator''s `--allowed-service-account` flag names it.'
                       maxLength: 253
-                      minLength: 1
                       type: string
                       x-kubernetes-validations:
                         - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
                           messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
-                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                          rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$'')'
                     timeoutSeconds:
                       default: 300
                       description: 'Timeout of the Job. For a startup, any time above 300 extends the claim''s deadline.'
@@ -5094,10 +5131,9 @@ spec:
                       x-kubernetes-list-type: atomic
                     ttlSecondsAfterFinished:
                       default: 600
-                      description: 'Seconds to keep the finished Job.'
+                      description: 'Seconds to keep the finished Job. It is kept for at least 600 seconds, so that its result is not lost.'
                       format: int64
-                      maximum: 604800
-                      minimum: 600
+                      maximum: 2147483647
                       type: integer
                     volumes:
                       description: 'Secrets and ConfigMaps to mount.'
@@ -5229,6 +5265,14 @@ spec:
                         - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
+                    priorityClassName:
+                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to the operator''s `--job-priority-class`.'
+                      maxLength: 253
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                          rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$'')'
                     resources:
                       description: 'Requests and limits. Defaults to a request of 10m CPU and a request and limit of 256Mi memory.'
                       properties:
@@ -5298,12 +5342,11 @@ spec:
                     serviceAccount:
                       description: 'ServiceAccount of the pod. It only gets a token if the operator''s `--allowed-service-account` flag names it.'
                       maxLength: 253
-                      minLength: 1
                       type: string
                       x-kubernetes-validations:
                         - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
                           messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
-                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                          rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$'')'
                     timeoutSeconds:
                       default: 300
                       description: 'Timeout of the Job. For a startup, any time above 300 extends the claim''s deadline.'
@@ -5366,10 +5409,9 @@ spec:
                       x-kubernetes-list-type: atomic
                     ttlSecondsAfterFinished:
                       default: 600
-                      description: 'Seconds to keep the finished Job.'
+                      description: 'Seconds to keep the finished Job. It is kept for at least 600 seconds, so that its result is not lost.'
                       format: int64
-                      maximum: 604800
-                      minimum: 600
+                      maximum: 2147483647
                       type: integer
                     volumes:
                       description: 'Secrets and ConfigMaps to mount.'
@@ -5501,6 +5543,14 @@ spec:
                         - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
                           messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                           rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
+                    priorityClassName:
+                      description: 'PriorityClass of the pod, except `system-node-critical`. Defaults to the operator''s `--job-priority-class`.'
+                      maxLength: 253
+                      type: string
+                      x-kubernetes-validations:
+                        - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                          rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$'')'
                     resources:
                       description: 'Requests and limits. Defaults to a request of 10m CPU and a request and limit of 256Mi memory.'
                       properties:
@@ -5570,12 +5620,11 @@ spec:
                     serviceAccount:
                       description: 'ServiceAccount of the pod. It only gets a token if the operator''s `--allowed-service-account` flag names it.'
                       maxLength: 253
-                      minLength: 1
                       type: string
                       x-kubernetes-validations:
                         - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
                           messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
-                          rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                          rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$'')'
                     timeoutSeconds:
                       default: 300
                       description: 'Timeout of the Job. For a startup, any time above 300 extends the claim''s deadline.'
@@ -5638,10 +5687,9 @@ spec:
                       x-kubernetes-list-type: atomic
                     ttlSecondsAfterFinished:
                       default: 600
-                      description: 'Seconds to keep the finished Job.'
+                      description: 'Seconds to keep the finished Job. It is kept for at least 600 seconds, so that its result is not lost.'
                       format: int64
-                      maximum: 604800
-                      minimum: 600
+                      maximum: 2147483647
                       type: integer
                     volumes:
                       description: 'Secrets and ConfigMaps to mount.'
@@ -5725,6 +5773,11 @@ spec:
                           - message: 'not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'
                             messageExpression: '''"'' + self + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'''
                             rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
+                      timeAdded:
+                        description: 'When the taint was added.'
+                        format: date-time
+                        maxLength: 64
+                        type: string
                       value:
                         description: 'Optional value. It is not part of the taint''s identity.'
                         maxLength: 63
@@ -6081,6 +6134,13 @@ spec:
                     - since
                     - open
                   type: object
+                health:
+                  description: '`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise `offline`.'
+                  enum:
+                    - healthy
+                    - offline
+                    - unknown
+                  type: string
                 lastClaim:
                   description: 'Summary of the most recently finished claim.'
                   properties:
@@ -6090,14 +6150,7 @@ spec:
                       type: integer
                     call:
                       description: 'Source of the claim.'
-                      enum:
-                        - IncreaseSize
-                        - Manual
-                        - Schedule
-                        - Adopt
-                        - ManualPowerOn
-                        - DeleteNodes
-                        - DecreaseTargetSize
+                      maxLength: 1024
                       type: string
                     deadlineAt:
                       description: 'Startup deadline, if the machine never became ready.'
@@ -6134,6 +6187,11 @@ spec:
                       description: 'Pool that the claim was created for.'
                       maxLength: 253
                       type: string
+                    lastShutdownAttemptAt:
+                      description: 'When the last of those attempts was made.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
                     name:
                       description: 'Name of the claim.'
                       maxLength: 253
@@ -6152,37 +6210,22 @@ spec:
                       type: boolean
                     reason:
                       description: 'Why the claim ended.'
-                      enum:
-                        - StartupJobCreated
-                        - MachineReady
-                        - MachineAdopted
-                        - DeadlineExceeded
-                        - AttemptLimitExceeded
-                        - StartupJobFailed
-                        - StartupJobTimeout
-                        - ReadinessGateTimeout
-                        - StuckTransition
-                        - InvalidSlot
-                        - SlotLocked
-                        - MachineGone
-                        - Superseded
-                        - SlotDeleted
-                        - EmergencyReclaim
-                        - ShutdownJobFailed
-                        - ShutdownJobTimeout
-                        - NodeDeleted
-                        - CancelledByDecreaseTargetSize
-                        - DeletedByHand
-                        - ScheduleEnded
-                        - KillSwitch
-                        - Expired
-                        - Abandoned
+                      maxLength: 1024
                       type: string
                     requestedAt:
                       description: 'When the machine was requested.'
                       format: date-time
                       maxLength: 64
                       type: string
+                    scaledDownAt:
+                      description: 'When the claim was deleted. Absent if it ended without being deleted.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    shutdownAttempts:
+                      description: 'Number of shutdown attempts when the claim ended.'
+                      format: int64
+                      type: integer
                     streakAt:
                       description: 'When the count of consecutive failed startups last increased.'
                       format: date-time
@@ -6192,15 +6235,17 @@ spec:
                       description: 'UID of the claim.'
                       maxLength: 64
                       type: string
-                    withdrawnAt:
-                      description: 'When the claim was deleted. Absent if it ended without being deleted.'
-                      format: date-time
-                      maxLength: 64
-                      type: string
-                  required:
-                    - name
-                    - phase
                   type: object
+                lastShutdownTime:
+                  description: 'When the machine was last confirmed to be off after it had been on.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
+                lastStartupTime:
+                  description: 'When the machine last became ready after a startup.'
+                  format: date-time
+                  maxLength: 64
+                  type: string
                 lastTransitionTime:
                   description: 'When the phase last changed.'
                   format: date-time
@@ -6246,6 +6291,7 @@ spec:
                 previousPhase:
                   description: 'The previous phase.'
                   enum:
+                    - ''
                     - 'off'
                     - pending
                     - booting
@@ -6278,6 +6324,7 @@ spec:
                       from:
                         description: 'Previous phase. Absent for the slot''s first phase.'
                         enum:
+                          - ''
                           - 'off'
                           - pending
                           - booting
@@ -6287,7 +6334,7 @@ spec:
                         type: string
                       reason:
                         description: 'Reason for the change.'
-                        maxLength: 256
+                        maxLength: 320
                         type: string
                       to:
                         description: 'New phase.'
@@ -6300,7 +6347,6 @@ spec:
                           - reclaimed
                         type: string
                     required:
-                      - at
                       - to
                     type: object
                   maxItems: 512
@@ -6338,7 +6384,7 @@ spec:
   group: spotschedules.5spot.finos.org
   names:
     categories:
-      - homelab
+      - homelab-autoscaler
     kind: PrometheusSpotSchedule
     listKind: PrometheusSpotScheduleList
     plural: prometheusspotschedules
@@ -6598,7 +6644,7 @@ spec:
   group: '5spot.finos.org'
   names:
     categories:
-      - homelab
+      - homelab-autoscaler
     kind: ScheduledMachine
     listKind: ScheduledMachineList
     plural: scheduledmachines
@@ -8201,7 +8247,7 @@ spec:
   group: spotschedules.5spot.finos.org
   names:
     categories:
-      - homelab
+      - homelab-autoscaler
     kind: TimeBasedSpotSchedule
     listKind: TimeBasedSpotScheduleList
     plural: timebasedspotschedules

@@ -977,6 +977,9 @@ spec:
     - expression: '!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims) && !(has(object.spec.manualSelector) ? object.spec.manualSelector : false)'
       message: 'the operator''s Jobs cannot set nodeName, resourceClaims or manualSelector'
       reason: Forbidden
+    - expression: '(has(variables.spec.priorityClassName) ? variables.spec.priorityClassName : '''') != ''system-node-critical'''
+      message: 'the operator''s Jobs cannot use the PriorityClass system-node-critical. Use system-cluster-critical'
+      reason: Forbidden
     - expression: '!(has(variables.spec.automountServiceAccountToken) ? variables.spec.automountServiceAccountToken : true) && (!variables.projections.exists(sources, sources.exists(s, has(s.serviceAccountToken))) || variables.allowedServiceAccounts.exists(glob, (has(variables.spec.serviceAccountName) ? variables.spec.serviceAccountName : ''default'').matches(''^'' + string(glob).replace(''.'', ''\\.'').replace(''*'', ''.*'').replace(''?'', ''.'').replace(''[!'', ''[^'') + ''$'')))'
       message: 'the operator''s Jobs can mount only the token of an allowed ServiceAccount. Add --allowed-service-account to the Helm value extraArgs. With Kustomize, also set the variable allowedServiceAccounts of this policy'
       reason: Forbidden

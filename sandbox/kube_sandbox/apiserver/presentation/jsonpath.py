@@ -1,6 +1,6 @@
 """The subset of JSONPath needed for CRD printer columns and selectable fields.
 
-It supports fields (`.a.b`, `['a']`), indexes, `[*]` and filters that compare one field with a literal
+It supports fields (`.a.b`, `['a']`, `['a','b']`), indexes, `[*]` and filters that compare one field with a literal
 (`[?(@.type=="Ready")]`). Other syntax, such as recursive descent, matches nothing.
 """
 
@@ -13,10 +13,10 @@ from typing import Any
 # Matches one step: `.field`, `[?(@.path op value)]`, `[index]` or `['quoted']`.
 _TOKEN = re.compile(
     r"""\.(?P<field>[^.\[\]()?*]+)|\[\?\(@\.(?P<path>[\w.]+)\s*(?P<op>==|!=)\s*(?P<value>'[^']*'|"[^"]*"|[^)]+)\)\]"""
-    r"""|\[(?P<index>-?\d+|\*)\]|\['(?P<quoted>[^']*)'\]"""
+    r"""|\[(?P<index>-?\d+|\*)\]|\['(?P<quoted>[^']*(?:','[^']*)*)'\]"""
 )
-# (kind, name, operator, literal). The kind is "field", "index" or "filter". The name is the field, the index or the
-# path that the filter compares. Only a filter has an operator and a literal.
+# (kind, name, operator, literal). The kind is "field", "index" or "filter". The name is the fields separated by `','`,
+# the index or the path that the filter compares. Only a filter has an operator and a literal.
 PathStep = tuple[str, str, str, str]
 
 
@@ -55,8 +55,8 @@ def find(body: Any, path: str) -> list[Any]:
     for kind, name, operator, literal in steps:
         matches: list[Any] = []
         for value in values:
-            if kind == "field" and isinstance(value, dict) and name in value:
-                matches.append(value[name])
+            if kind == "field" and isinstance(value, dict):
+                matches.extend(value[field] for field in name.split("','") if field in value)
             elif kind == "index" and isinstance(value, list):
                 if name == "*":
                     matches.extend(value)

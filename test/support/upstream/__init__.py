@@ -1,0 +1,1 @@
+"""Field lists and manifests in the shape of the projects whose APIs this operator accepts."""
