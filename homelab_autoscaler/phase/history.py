@@ -102,7 +102,7 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
         fields["activationsTotal"] = status.activations_total + 1
     # A node can become ready several times after one boot. Only the first time ends the startup.
     last_startup = status.last_startup_time
-    if phase is SlotPhase.READY and activations and (last_startup is None or last_startup < activations[-1]):
+    if phase is SlotPhase.READY and activations and not (last_startup and activations[-1] <= last_startup <= at):
         fields["lastStartupTime"] = format_time(at)
     return fields | _activation_fields(status, activations[-limits.max_activations :])
 

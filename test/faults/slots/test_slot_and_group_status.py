@@ -18,6 +18,9 @@ FORGED_STATUS = {
     "lastTransitionTime": "2020-01-01T00:00:00Z",
     "recentTransitions": [{"at": "2020-01-01T00:00:00Z", "to": "ready"}],
     "recentActivations": ["2020-01-01T00:00:00Z"] * 3,
+    "health": "unknown",
+    "lastStartupTime": "2020-01-01T00:00:00Z",
+    "lastShutdownTime": "2099-01-01T00:00:00Z",
     "activationsTotal": 900,
     "activationsLast24H": 800,
     "conditions": [

@@ -295,7 +295,7 @@ def _normalize_slot(body):
         last = {
             key: value
             for key, value in status["lastClaim"].items()
-            if key not in ("deadlineAt", "requestedAt", "energy")
+            if key not in ("deadlineAt", "requestedAt", "energy", "shutdownAttempts", "lastShutdownAttemptAt")
         }
         kept["lastClaim"] = _by_window(_capped(last, finishedAt=6, streakAt=6), "scaledDownAt")
     metadata = body["metadata"]

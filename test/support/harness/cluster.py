@@ -182,13 +182,17 @@ class HarnessCluster:
     ) -> str:
         """Create a machine and its slot, and return their shared name. Durations are divided by `TIME_FACTOR`."""
         machine = f"{pool.namespace}-{name}"
+        self.add_hardware(machine, on=on, **behaviour)
+        pool.create_slot(machine, f"node-{machine}", **(slot or {}))
+        return machine
+
+    def add_hardware(self, machine: str, *, on: bool = False, **behaviour) -> None:
+        """Create a machine whose Node is called `node-MACHINE`, without a slot."""
         timing = {**_QUICK_MACHINE, **behaviour}
         # The kubelet registers with the pool label, as the docs advise. This keeps other pools' Jobs off a new Node.
         node = NodeSpec(f"node-{machine}", labels={names.LABEL_GROUP: "pool"})
         spec = MachineSpec(machine, node, Behaviour(**timing), initially_on=on)
         self._cluster.call(lambda _: self._room.fleet.add(spec))
-        pool.create_slot(machine, f"node-{machine}", **(slot or {}))
-        return machine
 
     def machine_without_slot(self, name: str) -> str:
         """Create a running machine that has a Node of the same name but no slot. Return the URL of its BMC."""

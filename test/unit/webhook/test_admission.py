@@ -239,6 +239,26 @@ def test_pool_cannot_add_readiness_taint_that_slot_applies(make):
     assert admission(review(gated_pool, "UPDATE", gated_pool)).allowed
 
 
+def test_slot_with_different_group_labels_is_rejected(make):
+    def slot_with(short):
+        return make.slot(metadata={"labels": {"infra.homecluster.dev/group": "pool", "group": short}})
+
+    admission, conflicting = slot_admission(make), slot_with("desk")
+    assert admission(review(slot_with("pool"))).allowed
+    message = causes(admission(review(conflicting, "UPDATE", make.slot())))["metadata.labels"]
+    assert '"infra.homecluster.dev/group: pool" and "group: desk"' in message
+    assert "Remove one of them" in message
+    # The operator must be able to update the finalizer and annotations of a slot that was stored like this.
+    assert admission(review(conflicting, "UPDATE", conflicting)).allowed
+
+
+@pytest.mark.parametrize(("threshold", "warns"), [("70", True), ("1", False), ("", False), ("half", False)])
+def test_threshold_above_one_gives_warning(make, threshold, warns):
+    decision = GroupValidator(lambda ns, n: [])(review(make.group(scaleDownUtilizationThreshold=threshold)))
+    assert decision.allowed
+    assert any('spec.scaleDownUtilizationThreshold is "70"' in text for text in decision.warnings) == warns
+
+
 def test_pool_without_capacity_gives_warning(make):
     admission = GroupValidator(lambda ns, n: [make.slot()])
     (result,) = admission(review(make.group())).warnings

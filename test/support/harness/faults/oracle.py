@@ -33,7 +33,7 @@ _IGNORED_PATHS = tuple(
         # Messages may contain durations and counts.
         r".*\.message",
         # The history depends on which intermediate states a reconcile happened to see.
-        r"slot .*status\.(recentTransitions.*|previousPhase|displayStatusHistory.*)",
+        r"slot .*status\.(recentTransitions.*|previousPhase|displayStatusHistory.*|last(Startup|Shutdown)Time)",
         # A target change that is reverted between two reconciles is never recorded.
         r"group .*status\.lastScale(At|Action)",
         # These depend on durations. The energy fault tests check them separately.
