@@ -122,6 +122,14 @@ def immutable(field: str, fix: str) -> CelRule:
     )
 
 
+NAME_FITS_LABEL: Final = CelRule(
+    "self.metadata.name.size() <= 63",
+    "metadata.name is longer than 63 characters: choose a shorter name, because it is used as a label value",
+    "'metadata.name \"' + self.metadata.name + '\" is longer than 63 characters: choose a shorter name, because it is "
+    "used as a label value'",
+)
+
+
 def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
     """Return a rule that requires a match. `expected` describes a valid value, for example "a quantity"."""
     return CelRule(

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 _MAX_SLOT_NAME_LENGTH: Final = 40
-"""The limit in the slot's CRD. It leaves room for the claim and Job names that are derived from the slot name."""
+"""Short enough that the names of the slot's Jobs contain the whole slot name."""
 _CLOUD_PROVIDER_PREFIXES: Final = (
     "aws://",
     "azure://",

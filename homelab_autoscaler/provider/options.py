@@ -70,7 +70,11 @@ def autoscaling_options(
         spec.scale_down_unready_time, base, "scaleDownUnreadyDuration", "scaleDownUnreadyTime", _DEFAULT_UNREADY_TIME
     )
     provision = _duration_option(
-        spec.max_node_provision_time, base, "MaxNodeProvisionDuration", "MaxNodeProvisionTime", _DEFAULT_PROVISION_TIME
+        spec.max_node_provision_time or None,  # A stored zero would make every scale-up time out.
+        base,
+        "MaxNodeProvisionDuration",
+        "MaxNodeProvisionTime",
+        _DEFAULT_PROVISION_TIME,
     )
     result = pb.NodeGroupAutoscalingOptions()
     result.CopyFrom(base)  # Preserves unknown fields that a newer autoscaler expects back.

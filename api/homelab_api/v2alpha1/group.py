@@ -13,6 +13,7 @@ from homelab_api.core import Taint
 from homelab_api.meta import Conditions, Duration, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import (
+    NAME_FITS_LABEL,
     POSITIVE_DURATION,
     Bounds,
     CelRule,
@@ -177,14 +178,7 @@ class Group(TolerantObject):
     """
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "Group", "groups")
-    rules: ClassVar[tuple[CelRule, ...]] = (
-        CelRule(
-            "self.metadata.name.size() <= 63",
-            "metadata.name is longer than 63 characters: choose a shorter name, because it is used as a label value",
-            "'metadata.name \"' + self.metadata.name + '\" is longer than 63 characters: choose a shorter name, "
-            "because it is used as a label value'",
-        ),
-    )
+    rules: ClassVar[tuple[CelRule, ...]] = (NAME_FITS_LABEL,)
 
     spec: GroupSpec = Field(default_factory=GroupSpec)
     """Scaling options and node settings of the pool."""

@@ -14,6 +14,7 @@ from homelab_api.driver_catalog import TWO_WAY_DRIVERS
 from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import (
+    NAME_FITS_LABEL,
     Annotations,
     Bounds,
     CelRule,
@@ -309,15 +310,7 @@ class Node(TolerantObject):
     """A slot, which describes one physical machine. It is not the Kubernetes Node that the kubelet registers."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "Node", "nodes")
-    rules: ClassVar[tuple[CelRule, ...]] = (
-        CelRule(
-            "self.metadata.name.size() <= 40",
-            "metadata.name is longer than 40 characters: choose a shorter name, because it is part of the names of "
-            "claims and Jobs",
-            "'metadata.name \"' + self.metadata.name + '\" is longer than 40 characters: choose a shorter name, "
-            "because it is part of the names of claims and Jobs'",
-        ),
-    )
+    rules: ClassVar[tuple[CelRule, ...]] = (NAME_FITS_LABEL,)
 
     spec: SlotSpec
     """The machine and how to power it on and off."""

@@ -22,9 +22,9 @@ class SlotRef(KubeModel):
         str,
         Bounds(min_length=1, max_length=253),
         CelRule(
-            "self.size() <= 40 && self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",
-            "not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots",
-            "'\"' + self + '\" is not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'",
+            "self.size() <= 63 && self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",
+            "not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots",
+            "'\"' + self + '\" is not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'",
         ),
     ]
     """Name of a slot in the same namespace."""

@@ -56,9 +56,9 @@ spec:
                     maxLength: 253
                     minLength: 1
                     x-kubernetes-validations:
-                    - rule: self.size() <= 40 && self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
-                      message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
-                      messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case
+                    - rule: self.size() <= 63 && self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                      message: 'not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'
+                      messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 63 lower-case
                         letters, digits, dashes and dots'''
                 required:
                 - name

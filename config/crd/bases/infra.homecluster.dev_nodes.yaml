@@ -29,11 +29,11 @@ spec:
         description: A slot, which describes one physical machine. It is not the Kubernetes Node that the kubelet
           registers.
         x-kubernetes-validations:
-        - rule: self.metadata.name.size() <= 40
-          message: 'metadata.name is longer than 40 characters: choose a shorter name, because it is part of the
-            names of claims and Jobs'
-          messageExpression: '''metadata.name "'' + self.metadata.name + ''" is longer than 40 characters: choose
-            a shorter name, because it is part of the names of claims and Jobs'''
+        - rule: self.metadata.name.size() <= 63
+          message: 'metadata.name is longer than 63 characters: choose a shorter name, because it is used as a label
+            value'
+          messageExpression: '''metadata.name "'' + self.metadata.name + ''" is longer than 63 characters: choose
+            a shorter name, because it is used as a label value'''
         properties:
           apiVersion:
             type: string

@@ -97,6 +97,17 @@ def test_different_group_labels_delay_the_shutdown_until_corrected(cluster, dele
     cluster.until("off", lambda: cluster.power() == "off")
 
 
+def test_slot_with_longest_name_boots_and_shuts_down(cluster):
+    name = "n" * 63
+    cluster.add_machine(create_slot=False)
+    body = cluster.slot_body("m")
+    body["metadata"]["name"] = name
+    cluster.client.create_json(Node, body, NAMESPACE)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(name))
+    cluster.until("off", lambda: cluster.slot(name).status.last_shutdown_time)
+    assert cluster.commands() == ["on", "off"]
+
+
 def test_slot_with_node_critical_priority_runs_no_job(cluster):
     add_upstream_machine(cluster, priorityClassName="system-node-critical")
     cluster.create_manual_claim("manual")

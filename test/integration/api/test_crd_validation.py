@@ -98,7 +98,7 @@ INVALID_CASES = [
     (GROUPS, "w1", {"nodeLabels": {"my rack": "1"}}, "spec.nodeLabels", '"my rack"', "DOMAIN/NAME"),
     (GROUPS, "w1", {"nodeLabels": {"rack": "top shelf"}}, "spec.nodeLabels", '"top shelf"', "use letters"),
     (GROUPS, "g" * 64, {}, "metadata.name", "g" * 64, "choose a shorter name"),
-    (NODES, "n" * 41, {}, "metadata.name", "n" * 41, "choose a shorter name"),
+    (NODES, "n" * 64, {}, "metadata.name", "n" * 64, "choose a shorter name"),
     (NODES, "w1", {"kubernetesNodeName": "W_1"}, "spec.kubernetesNodeName", '"W_1"', "lower-case"),
     (NODES, "w1", {"kubernetesNodeName": ""}, "spec.kubernetesNodeName", '""', "at least 1"),
     (NODES, "w1", {"startupPodSpec": {}}, "spec.startupPodSpec.image", "Required", "Required"),

@@ -57,7 +57,7 @@ SLOT_NAME = rules_of_field(SlotRef, "name")
         (GROUP_NAME, ["rack", "rack.left", "rack-1"]),
         (IMAGE, ["busybox", "registry.example/x/y:1.2", "x@sha256:0"]),
         (MOUNT, ["/etc/bmc", "/x"]),
-        (SLOT_NAME, ["w1", "rack-2.left", "a" * 40]),
+        (SLOT_NAME, ["w1", "rack-2.left", "a" * 63]),
     ],
 )
 def test_valid_values_are_accepted(rules, admitted):
@@ -80,7 +80,7 @@ def test_valid_values_are_accepted(rules, admitted):
         (GROUP_NAME, ["Rack", "rack_1", "rack."], "at most 63"),
         (IMAGE, ["a b", "a\tb"], "remove the spaces"),
         (MOUNT, ["etc", "/a:b"], "use an absolute path"),
-        (SLOT_NAME, ["W1", "a" * 41, "w/1"], "at most 40"),
+        (SLOT_NAME, ["W1", "a" * 64, "w/1"], "at most 63"),
     ],
 )
 def test_invalid_values_are_rejected_with_value_and_fix(rules, refused, fix):
@@ -117,7 +117,7 @@ def test_every_accepted_duration_can_be_parsed(text):
     ("model", "value", "expected_error"),
     [
         (Group, {"metadata": {"name": "g" * 64}}, "longer than 63 characters"),
-        (Node, {"metadata": {"name": "n" * 41}}, "longer than 40 characters"),
+        (Node, {"metadata": {"name": "n" * 64}}, "longer than 63 characters"),
         (
             NodeReclaim,
             {"metadata": {"name": "a"}, "spec": {"slotRef": {"name": "b"}}},
@@ -139,7 +139,7 @@ def test_inconsistent_object_is_rejected(model, value, expected_error):
     ("model", "value"),
     [
         (Group, {"metadata": {"name": "g" * 63}}),
-        (Node, {"metadata": {"name": "n" * 40}}),
+        (Node, {"metadata": {"name": "n" * 63}}),
         (NodeReclaim, {"metadata": {"name": "a"}, "spec": {"slotRef": {"name": "a"}}}),
         (GroupSpec, {"minSize": 2, "maxSize": 2}),
         (GroupSpec, {"minSize": 2}),

@@ -800,9 +800,9 @@ spec:
                       minLength: 1
                       type: string
                       x-kubernetes-validations:
-                        - message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
-                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'''
-                          rule: 'self.size() <= 40 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
+                        - message: 'not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'
+                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'''
+                          rule: 'self.size() <= 63 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
                     namespace:
                       description: 'Must be the claim''s namespace.'
                       maxLength: 253
@@ -1100,9 +1100,9 @@ spec:
                       minLength: 1
                       type: string
                       x-kubernetes-validations:
-                        - message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
-                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'''
-                          rule: 'self.size() <= 40 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
+                        - message: 'not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'
+                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'''
+                          rule: 'self.size() <= 63 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
                   required:
                     - name
                   type: object
@@ -6357,9 +6357,9 @@ spec:
             - spec
           type: object
           x-kubernetes-validations:
-            - message: 'metadata.name is longer than 40 characters: choose a shorter name, because it is part of the names of claims and Jobs'
-              messageExpression: '''metadata.name "'' + self.metadata.name + ''" is longer than 40 characters: choose a shorter name, because it is part of the names of claims and Jobs'''
-              rule: 'self.metadata.name.size() <= 40'
+            - message: 'metadata.name is longer than 63 characters: choose a shorter name, because it is used as a label value'
+              messageExpression: '''metadata.name "'' + self.metadata.name + ''" is longer than 63 characters: choose a shorter name, because it is used as a label value'''
+              rule: 'self.metadata.name.size() <= 63'
       served: true
       storage: true
       subresources:
@@ -7066,9 +7066,9 @@ spec:
                       minLength: 1
                       type: string
                       x-kubernetes-validations:
-                        - message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
-                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'''
-                          rule: 'self.size() <= 40 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
+                        - message: 'not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'
+                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'''
+                          rule: 'self.size() <= 63 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
                   required:
                     - name
                   type: object
@@ -7853,9 +7853,9 @@ spec:
                       minLength: 1
                       type: string
                       x-kubernetes-validations:
-                        - message: 'not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'
-                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 40 lower-case letters, digits, dashes and dots'''
-                          rule: 'self.size() <= 40 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
+                        - message: 'not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'
+                          messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 63 lower-case letters, digits, dashes and dots'''
+                          rule: 'self.size() <= 63 && self.matches(''^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'')'
                   required:
                     - name
                   type: object
