@@ -156,9 +156,9 @@ def _type_name(schema: JsonObject) -> str:
         return "duration"
     if "enum" in schema:
         for enum_type, link in ENUM_LINKS.items():
-            if schema["enum"] == list(enum_type):
+            if [value for value in schema["enum"] if value] == list(enum_type):
                 return f"[`{enum_type.__name__}`]({link})"
-        return ", ".join(f"`{value}`" for value in schema["enum"])
+        return ", ".join(f"`{value}`" for value in schema["enum"] if value)
     if "additionalProperties" in schema:
         return "map"
     return "timestamp" if schema.get("format") == "date-time" else str(schema["type"])

@@ -47,7 +47,7 @@ def add_claim(store, build_claim, slot, **options):
 def test_new_claim_has_slot_pool_owner_and_times_but_no_attempt(factory, clock, settings, slot):
     claim = factory.create(slot, ClaimRequest(AUTOSCALER, timedelta(minutes=20)), read_at=clock.monotonic())
     assert claim.name == claim_name("w1", slot.uid, "")
-    assert claim.metadata.labels == {names.LABEL_GROUP: "lab", names.LABEL_NODE: "w1"}
+    assert claim.metadata.labels == {names.LABEL_GROUP: "lab", "group": "lab", names.LABEL_NODE: "w1"}
     assert [(owner.kind, owner.uid) for owner in claim.metadata.owner_references] == [("Node", slot.uid)]
     assert (claim.slot_name, claim.spec.request.group, claim.spec.request.call) == ("w1", "lab", Call.INCREASE_SIZE)
     assert claim.spec.requested_at == clock.now()

@@ -117,3 +117,10 @@ def test_unknown_field_is_returned_unchanged():
     defaults = pb.NodeGroupAutoscalingOptions.FromString(newer)
     result = autoscaling_options(group(scaleDownUnneededTime="1m"), defaults)
     assert b"\x5a\x02\x08\x07" in result.SerializeToString()
+
+
+@pytest.mark.parametrize("threshold", ["", "half", "NaN", "-1"])
+def test_unusable_stored_values_fall_back_to_the_autoscaler_defaults(threshold):
+    stored = group(scaleDownUtilizationThreshold=threshold, maxNodeProvisionTime="0s")
+    result = autoscaling_options(stored, new_defaults())
+    assert (result.scaleDownUtilizationThreshold, durations(result)) == (0.6, [3, 4, 5])
