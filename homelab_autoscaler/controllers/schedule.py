@@ -46,14 +46,23 @@ from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
 from homelab_autoscaler.schedule.grace import drain_timeout
+from homelab_autoscaler.schedule.resolver import (
+    RETRIED_REASONS,
+    RETRY_INTERVAL,
+    ScheduleProviderResolver,
+    spot_schedule_status,
+)
 from homelab_autoscaler.schedule.slot_schedule import schedules_for_slot
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.status import build_schedule_status
 from homelab_autoscaler.schedule.table import ScheduleAction
+from homelab_autoscaler.schedule.validation import validate_reference
 from homelab_autoscaler.schedule.window import format_window_time
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.schedule.backend.base import ScheduleBackend
     from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
@@ -65,6 +74,7 @@ _GRACE_POLL_INTERVAL: Final = timedelta(seconds=5)
 _WARNING_DEDUPE_SECONDS: Final = 86400.0
 """The same warning event is published at most once a day."""
 _WARNING_REASONS: Final = frozenset({MachineReason.DRAIN_TIMED_OUT, MachineReason.TAINT_OWNERSHIP_CONFLICT})
+_EXPECTED_PROVIDER_REASONS: Final = frozenset({MachineReason.RESOLVED, MachineReason.PROVIDER_OUTDATED})
 _WARNING_PHASES: Final = frozenset({MachinePhase.ERROR, MachinePhase.TERMINATED})
 
 
@@ -74,19 +84,27 @@ class ScheduledMachineReconciler:
     Args:
         slot_backend: The backend for ScheduledMachines that have a `slotRef`.
         cluster_api_backend: The backend for all other ScheduledMachines.
+        resolver: Reads the schedule providers.
     """
 
     def __init__(
-        self, deps: ControllerDependencies, slot_backend: ScheduleBackend, cluster_api_backend: ScheduleBackend
+        self,
+        deps: ControllerDependencies,
+        slot_backend: ScheduleBackend,
+        cluster_api_backend: ScheduleBackend,
+        resolver: ScheduleProviderResolver,
     ) -> None:
         self._deps = deps
         self._slot_backend = slot_backend
         self._cluster_api_backend = cluster_api_backend
         self._five_spot = ControllerDetector(deps.client, FIVE_SPOT)
+        self._resolver = resolver
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one ScheduledMachine."""
         scheduled_machine = self._deps.scheduled_machines.get(request.name, request.namespace)
+        if scheduled_machine is None or not scheduled_machine.spec.schedule.is_reference:
+            self._resolver.forget(request)
         if scheduled_machine is None:
             return Result()
         try:
@@ -126,12 +144,7 @@ class ScheduledMachineReconciler:
                 self._patch_finalizers(scheduled_machine, [*scheduled_machine.metadata.finalizers, FINALIZER])
             return Result()  # The patch triggers the next reconcile.
         backend = self._slot_backend if scheduled_machine.spec.slot_ref is not None else self._cluster_api_backend
-        snapshot = build_schedule_snapshot(
-            scheduled_machine,
-            self._deps.schedule_states.get(scheduled_machine, now),
-            backend.observe(scheduled_machine, now),
-            now,
-        )
+        snapshot = self._take_snapshot(scheduled_machine, backend, now)
         if dry_run and scheduled_machine.spec.slot_ref is not None:
             # The slot controller reports what the action would lead to.
             outcome = BackendResult(done=False)
@@ -151,12 +164,25 @@ class ScheduledMachineReconciler:
         self._update_status(snapshot, outcome)
         return _requeue_result(snapshot, outcome)
 
+    def _take_snapshot(self, machine: ScheduledMachine, backend: ScheduleBackend, now: datetime) -> ScheduleSnapshot:
+        """Observe the machine, and evaluate its schedule with the current answer of its schedule provider."""
+        schedule = machine.spec.schedule
+        # Resolving may wait for a new watch, so observe the machine afterwards.
+        is_resolvable = schedule.is_reference and not validate_reference(schedule)
+        resolution = self._resolver.resolve(machine, now) if is_resolvable else None
+        observed = backend.observe(machine, now)
+        answer = None if resolution is None else spot_schedule_status(machine, observed, resolution, now)
+        answered = machine.model_copy(update={"status": machine.status.model_copy(update={"spot_schedule": answer})})
+        return build_schedule_snapshot(machine, self._deps.schedule_states.get(answered, now), observed, now, answer)
+
     def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
         """Run the rule's action. A denial by the API server becomes a failed outcome with the server's message."""
-        if snapshot.must_store_shutdown_start:
-            # Act only in the next reconcile. This one stores the shutdown's start time in the status, so that the time
-            # survives a restart.
+        if snapshot.must_store_shutdown_start or snapshot.must_store_answer:
+            # Act only in the next reconcile. This one stores the shutdown's start time and the schedule provider's
+            # answer in the status, so that they survive a restart and the other components see them.
             return BackendResult(done=False, requeue_at=snapshot.now)
+        if snapshot.must_wait_for_answer:
+            return BackendResult(done=False)  # The schedule provider's update triggers the next reconcile.
         try:
             return _dispatch_action(backend, snapshot)
         except ApiError as error:
@@ -189,6 +215,9 @@ class ScheduledMachineReconciler:
         for entry in outcome.conditions:
             if entry.reason in _WARNING_REASONS and entry.reason not in reported:
                 self._deps.recorder.event(scheduled_machine, "Warning", entry.reason, entry.message)
+        answer = snapshot.answer
+        if answer is not None and answer.reason not in {*_EXPECTED_PROVIDER_REASONS, *reported}:
+            self._deps.recorder.event(scheduled_machine, "Warning", answer.reason, answer.message)
         if snapshot.rule.action is ScheduleAction.MAINTAIN:
             self._announce_window_closing(snapshot)
 
@@ -259,6 +288,8 @@ def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult) -> Resul
     candidates = [schedule.valid_until, snapshot.timestamps.skip_until]
     if schedule.is_open and schedule.change is not None:
         candidates.append(schedule.change.at - _CLOSING_NOTICE)
+    if snapshot.answer is not None and snapshot.answer.reason in RETRIED_REASONS:
+        candidates.append(now + RETRY_INTERVAL)
     requeue_times = [at for at in candidates if at is not None and at > now]
     if outcome.requeue_at is not None:
         requeue_times.append(outcome.requeue_at)
@@ -270,7 +301,12 @@ def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult) -> Resul
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the schedule controller."""
     slot_backend = SlotBackend(deps, partial(find_config_error, deps, deps.options.pod_policy))
-    reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps))
+
+    def enqueue(request: Request) -> None:
+        controller.enqueue(request)
+
+    resolver = ScheduleProviderResolver(deps.client, deps.cache, deps.clock, deps.options.schedule_namespace, enqueue)
+    reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps), resolver)
     mappers, namespace = deps.mappers, deps.options.namespace
     controller = (
         ControllerBuilder(manager, "schedule")

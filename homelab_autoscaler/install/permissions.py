@@ -16,6 +16,7 @@ from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 
 _INFRA_GROUP: Final = names.GROUP
 _SCHEDULE_GROUP: Final = fivespot.GROUP
+_SCHEDULE_PROVIDERS_REASON: Final = "read the answers of schedule providers, whose kinds are not known in advance"
 _COORDINATION: Final = "coordination.k8s.io"
 
 LEADER_LEASE: Final = "homelab-autoscaler"
@@ -125,6 +126,9 @@ MANAGER_PERMISSIONS: Final = (
         "informer; validating webhook; finalizer",
     ),
     Permission(PermissionScope.POOLS, _SCHEDULE_GROUP, "scheduledmachines/status", ("patch",), "status updates"),
+    Permission(
+        PermissionScope.POOLS, fivespot.SCHEDULE_PROVIDER_GROUP, "*", ("list", "watch"), _SCHEDULE_PROVIDERS_REASON
+    ),
     # The operator's namespace.
     Permission(PermissionScope.MANAGER, _COORDINATION, "leases", ("create",), "leader election"),
     Permission(PermissionScope.MANAGER, _COORDINATION, "leases", ("get", "patch"), "leader election", (LEADER_LEASE,)),
@@ -244,6 +248,9 @@ CLUSTER_API_PERMISSIONS: Final = (
         PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines", ("list", "patch", "watch"), "informer; finalizer"
     ),
     Permission(PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines/status", ("patch",), "status updates"),
+    Permission(
+        PermissionScope.CLUSTER, fivespot.SCHEDULE_PROVIDER_GROUP, "*", ("list", "watch"), _SCHEDULE_PROVIDERS_REASON
+    ),
     Permission(PermissionScope.CLUSTER, "", "events", ("create", "patch"), "events of ScheduledMachines"),
     Permission(
         PermissionScope.CLUSTER, "cluster.x-k8s.io", "clusters", ("get",), "skip Clusters that are being deleted"

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.schedule.parser import (
     Blocks,
+    Calendar,
     FieldError,
     parse_override,
     parse_schedule,
@@ -20,7 +21,7 @@ from homelab_autoscaler.schedule.window import active_exception, is_window_open,
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine, ScheduleException
-    from homelab_autoscaler.schedule.parser import Calendar, ScheduleOverride
+    from homelab_autoscaler.schedule.parser import ScheduleOverride
     from homelab_autoscaler.schedule.window import WindowChange
 
 _MAX_CACHE_SIZE: Final = 16384
@@ -35,7 +36,8 @@ class ScheduleState:
         enabled: Both `spec.enabled` and `spec.schedule.enabled` are true.
         kill_switch: `spec.killSwitch`, which removes the machine immediately and keeps it out of the cluster.
         errors: All validation errors of the ScheduledMachine.
-        calendar: The parsed schedule, or None if it is invalid.
+        calendar: The parsed schedule, or None if it is invalid or its schedule provider has not been read yet. A
+            schedule provider's answer becomes a calendar that is always or never open.
         override: The manual override, if one is set and has not expired.
         in_window: A window is open, regardless of `enabled` and the kill switch.
         exception: The entry of `spec.schedule.exceptions`, such as a holiday, that keeps a window closed now.
@@ -96,9 +98,8 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
     manual_override = parse_override(annotations)
     if manual_override is not None and now >= manual_override.until:
         manual_override = None
-    try:
-        calendar = parse_schedule(spec.schedule)
-    except ValueError:
+    calendar = None if any(error.blocks is Blocks.SCHEDULE for error in errors) else _calendar(machine)
+    if calendar is None:
         return base_state
     change = next_change(calendar, now, manual_override)
     next_opening = change
@@ -120,6 +121,16 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
         opens_at=next_opening.at if next_opening is not None and next_opening.opens else None,
         valid_until=min((at for at in expiry_times if at is not None), default=None),
     )
+
+
+def _calendar(machine: ScheduledMachine) -> Calendar | None:
+    """Return the calendar of a valid schedule, or None if the answer of its schedule provider is not stored yet."""
+    calendar, answer = parse_schedule(machine.spec.schedule), machine.status.spot_schedule
+    if not machine.spec.schedule.is_reference:
+        return calendar
+    if answer is None:
+        return None
+    return Calendar(calendar.zone, days=frozenset(range(7)), hours=frozenset(range(24) if answer.active else ()))
 
 
 def _next_exception_change(calendar: Calendar, now: datetime, exception: ScheduleException | None) -> datetime | None:
@@ -158,7 +169,9 @@ class ScheduleStateCache:
     def get(self, machine: ScheduledMachine, now: datetime) -> ScheduleState:
         """Return the state of the ScheduledMachine's schedule at `now`."""
         # Do not use the resourceVersion, because status updates would then invalidate the entry.
-        version = f"{machine.metadata.generation}/{sorted(machine.metadata.annotations.items())}"
+        answer = machine.status.spot_schedule
+        is_active = None if answer is None else bool(answer.active)
+        version = f"{machine.metadata.generation}/{is_active}/{sorted(machine.metadata.annotations.items())}"
         with self._lock:
             cached = self._entries.get(machine.uid)
             if cached is not None and cached.version == version and cached.is_valid_at(now):

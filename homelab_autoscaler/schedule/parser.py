@@ -19,7 +19,13 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE
 from homelab_api.meta import format_time
 from homelab_autoscaler import zones
-from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_machine_fields
+from homelab_autoscaler.schedule.validation import (
+    Blocks,
+    FieldError,
+    pattern_warnings,
+    validate_machine_fields,
+    validate_reference,
+)
 from homelab_autoscaler.schedule.window import MINUTES_PER_DAY, Calendar, ClosedDays, ScheduleOverride, WeeklyWindow
 
 if TYPE_CHECKING:
@@ -87,7 +93,7 @@ def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError
     """
     errors: list[FieldError] = []
     _parse_calendar(spec.schedule, errors)
-    errors += _check_completeness(spec)
+    errors += validate_reference(spec.schedule) if spec.schedule.is_reference else _check_completeness(spec)
     for field, text in (
         ("spec.gracefulShutdownTimeout", spec.graceful_shutdown_timeout),
         ("spec.nodeDrainTimeout", spec.node_drain_timeout),

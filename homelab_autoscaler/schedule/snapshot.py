@@ -6,14 +6,14 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api.fivespot.v1beta1 import Mode
+from homelab_api.fivespot.v1beta1 import MachineReason, Mode
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest
 from homelab_autoscaler.schedule.grace import drain_timeout, grace_period, skip_until
 from homelab_autoscaler.schedule.table import ScheduleAction, ScheduleInput, ScheduleRule, match_schedule_rule
 
 if TYPE_CHECKING:
-    from homelab_api.fivespot.v1beta1 import ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine, SpotScheduleStatus
     from homelab_autoscaler.schedule.backend.base import ObservedMachine
     from homelab_autoscaler.schedule.evaluation import ScheduleState
 
@@ -21,6 +21,8 @@ _REMOVAL_CAUSES = {
     ScheduleAction.REMOVE_FOR_KILL_SWITCH: RemovalCause.KILL_SWITCH,
     ScheduleAction.REMOVE_FOR_DELETION: RemovalCause.DELETION,
 }
+_WINDOW_ACTIONS = {ScheduleAction.CREATE, ScheduleAction.REMOVE_AFTER_GRACE_PERIOD, ScheduleAction.STAY_RECLAIMED}
+"""The actions that add, remove or return a machine because of the state of the window."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,6 +51,7 @@ class ScheduleSnapshot:
         rule: The matching rule of the decision table.
         timestamps: The timestamps to store in the status.
         now: The API server's time.
+        answer: The new `status.spotSchedule`, on which `schedule` is based. None for an inline schedule.
     """
 
     machine: ScheduledMachine
@@ -57,6 +60,20 @@ class ScheduleSnapshot:
     rule: ScheduleRule
     timestamps: ScheduleTimestamps
     now: datetime
+    answer: SpotScheduleStatus | None = None
+
+    @property
+    def must_store_answer(self) -> bool:
+        """Whether the schedule provider's answer is not the one in the status yet."""
+        stored = self.machine.status.spot_schedule
+        return self.answer is not None and (stored is None or stored.active is not self.answer.active)
+
+    @property
+    def must_wait_for_answer(self) -> bool:
+        """Whether the action depends on an answer that the operator itself is about to replace."""
+        is_outdated = self.answer is not None and self.answer.reason == MachineReason.PROVIDER_OUTDATED
+        follows_answer = self.schedule.enabled and self.schedule.override is None
+        return is_outdated and follows_answer and self.rule.action in _WINDOW_ACTIONS
 
     @property
     def in_grace_period(self) -> bool:
@@ -84,7 +101,11 @@ class ScheduleSnapshot:
 
 
 def build_schedule_snapshot(
-    machine: ScheduledMachine, schedule: ScheduleState, observed: ObservedMachine, now: datetime
+    machine: ScheduledMachine,
+    schedule: ScheduleState,
+    observed: ObservedMachine,
+    now: datetime,
+    answer: SpotScheduleStatus | None = None,
 ) -> ScheduleSnapshot:
     """Build the snapshot and select the matching rule."""
     skip_deadline = _skip_deadline(machine, schedule, observed, now)
@@ -106,7 +127,7 @@ def build_schedule_snapshot(
     )
     timestamps = replace(_shutdown_timestamps(machine, schedule, observed, rule, now), skip_until=skip_deadline)
     return ScheduleSnapshot(
-        machine=machine, schedule=schedule, observed=observed, rule=rule, timestamps=timestamps, now=now
+        machine=machine, schedule=schedule, observed=observed, rule=rule, timestamps=timestamps, now=now, answer=answer
     )
 
 
@@ -123,6 +144,8 @@ def _skip_deadline(
     cancelled_by_claim = source_key is not None and SOURCES[source_key].cancels_schedule_skip
     if status.observed_generation != machine.metadata.generation or cancelled_by_claim:
         return None
+    if machine.spec.schedule.is_reference and not schedule.in_window:
+        return None  # The end of a schedule provider's window was not known when the skip began.
     if observed.released_at is not None:
         return skip_until(schedule, observed.released_at, now)
     return status.skip_until if status.skip_until is not None and now < status.skip_until else None

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from datetime import datetime
     from zoneinfo import ZoneInfo
 
+    from homelab_api.fivespot.v1beta1 import SpotScheduleStatus
     from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.schedule.backend.base import BackendResult
     from homelab_autoscaler.schedule.evaluation import ScheduleState
@@ -93,6 +94,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         _ready_condition(snapshot, phase, reason, machine_ready, message),
         scheduled,
         _spec_valid_condition(schedule),
+        *_resolved_conditions(snapshot.answer),
         *reported.values(),
     ]
     # Stored conditions of other types are dropped. Those that are kept supply their transition times.
@@ -116,6 +118,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         infrastructure_ref=refs.infrastructure,
         claim_ref=refs.claim,
         applied_node_taints=list(refs.taints),
+        spot_schedule=snapshot.answer,
         reclaim=result.reclaim or machine.status.reclaim,
         conditions=merge_conditions(stored_conditions, conditions, snapshot.now),
         observed_generation=machine.metadata.generation,
@@ -165,7 +168,7 @@ def _scheduled_condition(snapshot: ScheduleSnapshot) -> Condition:
         return _scheduled(None, MachineReason.INVALID_SPEC, "unknown, because the schedule is invalid")
     if schedule.in_window:
         return _scheduled_in_window(snapshot, schedule.calendar.zone)
-    return _scheduled_outside_window(schedule, schedule.calendar.zone)
+    return _scheduled_outside_window(snapshot, schedule.calendar.zone)
 
 
 def _scheduled(status: bool | None, reason: MachineReason, text: str) -> Condition:  # noqa: FBT001 - condition status
@@ -183,8 +186,11 @@ def _scheduled_while_disabled(snapshot: ScheduleSnapshot) -> Condition:
     return _scheduled(False, MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
 
 
-def _scheduled_outside_window(schedule: ScheduleState, zone: ZoneInfo) -> Condition:
-    text = f"opens {format_window_time(schedule.opens_at, zone)}" if schedule.opens_at else "no upcoming window"
+def _scheduled_outside_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Condition:
+    schedule = snapshot.schedule
+    text = _provider_text(snapshot, "opens when {} is active") or "no upcoming window"
+    if schedule.opens_at is not None:
+        text = f"opens {format_window_time(schedule.opens_at, zone)}"
     if schedule.exception is None:
         return _scheduled(False, MachineReason.OUTSIDE_WINDOW, text)
     detail = f" ({sanitize_message(schedule.exception.reason)})" if schedule.exception.reason else ""
@@ -194,11 +200,14 @@ def _scheduled_outside_window(schedule: ScheduleState, zone: ZoneInfo) -> Condit
 def _scheduled_in_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Condition:
     schedule, action = snapshot.schedule, snapshot.rule.action
     closing = schedule.change
-    text = f"closes {format_window_time(closing.at, zone)}" if closing is not None else "open with no end time"
+    text = _provider_text(snapshot, "closes when {} is inactive") or "open with no end time"
+    if closing is not None:
+        text = f"closes {format_window_time(closing.at, zone)}"
     skip_until = snapshot.timestamps.skip_until
     if skip_until is not None and action is ScheduleAction.WAIT:
         # The claim was deliberately ended during this window, so the schedule does not request the machine again yet.
-        text = f"resumes {format_window_time(skip_until, zone)}, because its claim was deleted"
+        earlier = " or with the next window" if snapshot.answer is not None else ""
+        text = f"resumes {format_window_time(skip_until, zone)}{earlier}, because its claim was deleted"
         return _scheduled(False, MachineReason.CLAIM_RELEASED, text)
     if action is ScheduleAction.STAY_RECLAIMED:
         return _scheduled(False, MachineReason.EMERGENCY_RECLAIM, f"{text}; the machine is reclaimed")
@@ -206,6 +215,20 @@ def _scheduled_in_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Conditio
         return _scheduled(True, MachineReason.WAITING_FOR_CLAIMS, text)
     reason = MachineReason.WINDOW_OPEN if schedule.override is None else MachineReason.OVERRIDDEN
     return _scheduled(True, reason, text)
+
+
+def _provider_text(snapshot: ScheduleSnapshot, template: str) -> str:
+    """Fill in the schedule provider, and add why it gives no answer. Return "" for an inline schedule."""
+    if snapshot.answer is None:
+        return ""
+    text = template.format(snapshot.machine.spec.schedule.provider_label)
+    return text if snapshot.answer.resolved else f"{text} (unresolved: {snapshot.answer.reason})"
+
+
+def _resolved_conditions(answer: SpotScheduleStatus | None) -> list[Condition]:
+    if answer is None:
+        return []
+    return [new_condition(MachineCondition.SPOT_SCHEDULE_RESOLVED, answer.resolved, answer.reason, answer.message)]
 
 
 def _spec_valid_condition(schedule: ScheduleState) -> Condition:
@@ -222,6 +245,9 @@ def _ready_condition(
 
     `machine` is the MachineReady condition. GitOps tools use Ready as a health check. See docs/guides/gitops.md.
     """
+    answer = snapshot.answer
+    if answer is not None and not answer.resolved and snapshot.schedule.in_effect and phase is not MachinePhase.ERROR:
+        return new_condition(MachineCondition.READY, False, answer.reason, answer.message)
     requests_machine = phase in {MachinePhase.ACTIVE, MachinePhase.PENDING}
     if machine is None or phase is MachinePhase.ERROR:
         is_followed = not requests_machine and phase is not MachinePhase.ERROR

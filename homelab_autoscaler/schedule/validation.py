@@ -13,12 +13,13 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import reserved_keys
 from homelab_api.conditions import sanitize_message
+from homelab_api.fivespot.v1beta1 import SCHEDULE_PROVIDER_GROUP
 from homelab_api.meta import abbreviate
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from homelab_api.fivespot.v1beta1 import EmbeddedObject, NodeTaint, ScheduledMachineSpec
+    from homelab_api.fivespot.v1beta1 import EmbeddedObject, NodeTaint, Schedule, ScheduledMachineSpec
 
 _MAX_QUOTED_LENGTH: Final = 80
 """Maximum number of characters of a value to quote in a message."""
@@ -99,6 +100,21 @@ def validate_machine_fields(spec: ScheduledMachineSpec, name: str) -> list[Field
         errors.append(FieldError("metadata.name", name, fix, Blocks.CREATION, "is too long"))
     if spec.slot_ref is None:  # Without a slot, the machine is created with Cluster API.
         errors += _validate_cluster_api_fields(spec)
+    return errors
+
+
+def validate_reference(schedule: Schedule) -> list[FieldError]:
+    """Validate a reference to a schedule provider. This repeats the CRD's rules, for objects from another schema."""
+    errors = []
+    group, _, version = (schedule.api_version or "").partition("/")
+    if group != SCHEDULE_PROVIDER_GROUP or not version:
+        fix = f"use the group {SCHEDULE_PROVIDER_GROUP}, as in {SCHEDULE_PROVIDER_GROUP}/v1alpha1"
+        errors.append(FieldError("spec.schedule.apiVersion", schedule.api_version or "", fix, Blocks.SCHEDULE))
+    for field, value in (("kind", schedule.kind), ("name", schedule.name)):
+        if not value:
+            errors.append(
+                FieldError(f"spec.schedule.{field}", "", f"set the schedule provider's {field}", Blocks.SCHEDULE)
+            )
     return errors
 
 

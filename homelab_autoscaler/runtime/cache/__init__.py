@@ -6,6 +6,7 @@ handlers. Reconcilers read the store through a `Lister`. Start with `Cache`, whi
 
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.cache.cache import Cache
+from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 from homelab_autoscaler.runtime.cache.indexers import Indexer
 from homelab_autoscaler.runtime.cache.informer import Informer
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch, ListPage, ListWatch, Watch, WatchEvent
@@ -26,6 +27,7 @@ __all__ = [
     "BackoffOptions",
     "Cache",
     "CacheNotStartedError",
+    "DynamicWatch",
     "Handler",
     "Indexer",
     "Informer",

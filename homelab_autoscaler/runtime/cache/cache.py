@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import structlog
 
 from homelab_api.meta import KubeObject
+from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 from homelab_autoscaler.runtime.cache.informer import Informer
 from homelab_autoscaler.runtime.cache.listwatch import INACTIVITY_TIMEOUT, ApiListWatch
 
@@ -123,6 +124,22 @@ class Cache:
                 self._start(informer, self._stop)
             return informer
 
+    def start_watch(
+        self, kind: type[T], namespace: str | None, on_change: Callable[[T | None], None]
+    ) -> DynamicWatch[T]:
+        """Start a watch that is not shared. It runs until it is stopped, it fails or the cache stops.
+
+        Raises:
+            RuntimeError: The cache has not been started.
+        """
+        with self._lock:
+            if self._stop is None:
+                raise RuntimeError("the cache has not been started")
+            source, stop = self._make_source(kind, namespace), self._stop.child()
+            watch = DynamicWatch(kind, source, self._clock, options=self._options, stop=stop, on_change=on_change)
+            self._start(watch.informer, stop)
+            return watch
+
     def add_error_observer(self, observer: Callable[[type[KubeObject], Exception], None]) -> None:
         """Register a callback for each failed list or watch. It runs in the informer's thread."""
         self._error_observers.append(observer)
@@ -217,7 +234,7 @@ class Cache:
         thread = threading.Thread(
             target=informer.run, args=(stop,), name=f"informer/{informer.kind.resource.plural}", daemon=True
         )
-        self._threads.append(thread)
+        self._threads = [*(other for other in self._threads if other.is_alive()), thread]
         thread.start()
 
     def _api_source(self, kind: type[KubeObject], namespace: str | None) -> ListWatch:

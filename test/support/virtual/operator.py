@@ -16,13 +16,13 @@ from homelab_api.partial import from_stored_json
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.runtime import ApiError, Client, ConflictError, Request
+from homelab_autoscaler.runtime import ApiError, Client, ConflictError, KindNotServedError, Request
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.client.decoding import parse_document
 from homelab_autoscaler.runtime.recorder.recorder import DEDUPE_WINDOW
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from datetime import datetime
 
     from homelab_api.meta import JsonObject, KubeObject
@@ -115,6 +115,19 @@ class FakeInformer:
         self.objects[key] = from_stored_json(self.kind, self.transform(body) if self.transform else body)
         return self.objects[key]
 
+    def changes(self, store: Store) -> Iterator[Any]:
+        """Update the cache from the API server's store, and yield an event after each change."""
+        collection = store.collection(f"{self.kind.resource.group}/{self.kind.resource.plural}")
+        stored = {tuple(entry.key): entry for entry in collection.items(self.namespace)}
+        for key in [key for key in self.objects if key not in stored]:
+            yield DeleteEvent(self.objects.pop(key))
+        for key, entry in stored.items():
+            cached = self.objects.get(key)
+            if cached is not None and cached.metadata.resource_version == str(entry.revision):
+                continue
+            obj = self.store(key, entry.load())
+            yield CreateEvent(obj) if cached is None else UpdateEvent(cached, obj)
+
     def get(self, name: str, namespace: str | None = None) -> Any:
         return self.objects.get((namespace or "", name))
 
@@ -128,11 +141,53 @@ class FakeInformer:
         return [obj for _, obj in sorted(self.objects.items()) if value and value in self.indexers[index](obj)]
 
 
+class FakeWatch(FakeInformer):
+    """Replaces a `DynamicWatch`. It fails when the CRD of its kind is deleted."""
+
+    def __init__(self, store: Store, kind: type[KubeObject], namespace: str | None, on_change: Any) -> None:
+        super().__init__(kind, namespace=namespace)
+        self.error: Exception | None = None
+        self.stopped = False
+        self._store = store
+        self._on_change = on_change
+        list(self.changes(store))
+
+    def poll(self) -> None:
+        for event in self.changes(self._store):
+            self._on_change(event.new if isinstance(event, UpdateEvent) else event.object)
+        crds = self._store.collection("apiextensions.k8s.io/customresourcedefinitions")
+        if crds.get(("", self.kind.resource.group_resource)) is None:
+            self.fail(KindNotServedError("the server could not find the requested resource", status=404))
+
+    def fail(self, error: Exception) -> None:
+        self.error = error
+        self.stop()
+        self._on_change(None)
+
+    def wait_for_sync(self, timeout: float) -> bool:
+        del timeout
+        return not self.stopped
+
+    def stop(self) -> None:
+        self.stopped = True
+
+
 class FakeCache:
     """Replaces the manager's cache."""
 
-    def __init__(self) -> None:
+    def __init__(self, store: Store) -> None:
         self.of = {kind: FakeInformer(kind) for kind in WATCHED_KINDS}
+        self._store = store
+        self._watches: list[FakeWatch] = []
+
+    @property
+    def watches(self) -> list[FakeWatch]:
+        """The dynamic watches that are running."""
+        return [watch for watch in self._watches if not watch.stopped]
+
+    def start_watch(self, kind: type[KubeObject], namespace: str | None, on_change: Any) -> FakeWatch:
+        self._watches.append(FakeWatch(self._store, kind, namespace, on_change))
+        return self._watches[-1]
 
     def informer(
         self, kind: type[KubeObject], *, namespace: str | None = None, indexers: Any = None, transform: Any = None
@@ -170,7 +225,7 @@ class VirtualOperator:
     ) -> None:
         self.client = client
         self.clock = clock
-        self.cache = FakeCache()
+        self.cache = FakeCache(store)
         self.recorder = FakeEventRecorder(clock, events)
         self.leadership = leadership
         self.reconcilers: dict[str, Any] = {}
@@ -241,17 +296,10 @@ class VirtualOperator:
             if kind in self.paused_kinds or self._seen_revisions.get(kind) == self._store.revision:
                 continue
             self._seen_revisions[kind] = self._store.revision
-            informer = self.cache.of[kind]
-            collection = self._store.collection(f"{kind.resource.group}/{kind.resource.plural}")
-            stored = {tuple(entry.key): entry for entry in collection.items(informer.namespace)}
-            for key in [key for key in informer.objects if key not in stored]:
-                self._dispatch(kind, DeleteEvent(informer.objects.pop(key)))
-            for key, entry in stored.items():
-                cached = informer.objects.get(key)
-                if cached is not None and cached.metadata.resource_version == str(entry.revision):
-                    continue
-                obj = informer.store(key, entry.load())
-                self._dispatch(kind, CreateEvent(obj) if cached is None else UpdateEvent(cached, obj))
+            for event in self.cache.of[kind].changes(self._store):
+                self._dispatch(kind, event)
+        for watch in self.cache.watches:
+            watch.poll()
 
     def _dispatch(self, kind: type[KubeObject], event: Any) -> None:
         for controller, handler, predicate in self.handlers[kind]:

@@ -57,6 +57,8 @@ class MachineCondition(ConditionType):
     """The schedule allows the machine to be in the cluster now."""
     SPEC_VALID = "SpecValid", Polarity.PROBLEM_UNLESS_TRUE
     """The spec is valid."""
+    SPOT_SCHEDULE_RESOLVED = "SpotScheduleResolved", Polarity.PROBLEM_UNLESS_TRUE
+    """The schedule provider gives an answer. Otherwise, its last known answer holds."""
     MACHINE_READY = "MachineReady", Polarity.NOTICE_UNLESS_TRUE, "DrainTimedOut"
     """The machine is ready. Otherwise, the reason explains why not."""
     NODE_TAINTED = "NodeTainted", Polarity.NOTICE_UNLESS_TRUE
@@ -108,6 +110,17 @@ class MachineReason(StrEnum):
     """The upstream 5-spot controller is running, so this operator ignores all schedules."""
     FOREIGN_OBJECT = "ForeignObject"
     """An object that the machine needs already exists and has another owner."""
+
+    # SpotScheduleResolved condition
+    RESOLVED = "Resolved"
+    PROVIDER_CRD_NOT_INSTALLED = "ProviderCRDNotInstalled"
+    PROVIDER_NOT_FOUND = "ProviderNotFound"
+    STATUS_ACTIVE_MISSING = "StatusActiveMissing"
+    PROVIDER_NOT_READY = "ProviderNotReady"
+    PROVIDER_UNREADABLE = "ProviderUnreadable"
+    """The watch of the schedule provider has failed or has not synced, or its status cannot be parsed."""
+    PROVIDER_OUTDATED = "ProviderOutdated"
+    """The operator is about to update the status of one of its own schedule providers."""
 
     # MachineReady condition
     MACHINE_READY = "MachineReady"

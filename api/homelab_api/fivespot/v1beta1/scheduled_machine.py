@@ -147,6 +147,11 @@ class Schedule(KubeModel):
         """Whether a schedule provider decides. `timezone` and `enabled` have their defaults on a reference too."""
         return bool(self.api_version or self.kind or self.name)
 
+    @property
+    def provider_label(self) -> str:
+        """The schedule provider for use in a message, such as `TimeBasedSpotSchedule "nights"`. Empty if inline."""
+        return f'{self.kind} "{self.name}"' if self.is_reference else ""
+
 
 class MachineTemplate(KubeModel):
     """Additional metadata for an object that is created for the machine."""

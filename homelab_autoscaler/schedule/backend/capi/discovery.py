@@ -1,4 +1,4 @@
-"""API discovery for Cluster API kinds, whose versions and plural names are only known at run time.
+"""API discovery for Cluster API kinds and schedule providers, whose versions and plural names are not fixed.
 
 Results are cached for ten minutes. A missing kind is looked up again after five seconds, because its provider may be in
 the middle of being installed.
@@ -108,14 +108,18 @@ class KindDiscovery:
             return None
         except KindNotServedError:
             group = kind.resource.group
-            with self._lock:
-                self._groups.pop(group, None)
+            self.forget(group)
             refreshed = self.find(group, kind.resource.kind, kind.resource.version)
             if refreshed is None:
                 return None
             if refreshed is kind:
                 raise  # Discovery still lists this version, so a retry would send the same request.
             return self.get_object(refreshed, name, namespace)
+
+    def forget(self, group: str) -> None:
+        """Drop the cached resources of an API group."""
+        with self._lock:
+            self._groups.pop(group, None)
 
     def _resources(self, group: str, kind: str) -> list[ResourceInfo]:
         cached = self._groups.get(group)

@@ -84,9 +84,9 @@ class WindowTracker:
         return known
 
 
-def _window_inputs(body: JsonObject) -> tuple[JsonObject, JsonObject, bool]:
-    """Return the fields that affect the window. Most writes change only the status."""
-    return body["spec"], annotations(body), is_deleting(body)
+def _window_inputs(body: JsonObject) -> tuple[object, ...]:
+    """Return the fields that affect the window. Most writes change none of them."""
+    return body["spec"], annotations(body), is_deleting(body), (body.get("status") or {}).get("spotSchedule")
 
 
 def _evaluate_window(body: JsonObject, at: datetime, previous: WindowState | None) -> WindowState:
