@@ -69,6 +69,13 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - spotschedules.5spot.finos.org
+  resources:
+  - '*'
+  verbs:
+  - list
+  - watch
+- apiGroups:
   - batch
   resources:
   - jobs

@@ -158,6 +158,14 @@ spec:
             summary: The Cluster API machine of ScheduledMachine {{ $labels.schedule }} cannot be removed
             description: A PodDisruptionBudget is a common cause. The ScheduledMachine's MachineReady condition shows what blocks the removal.
             runbook_url: docs/guides/monitoring.md#removalblocked
+        - alert: HomelabAutoscalerScheduleProviderUnresolved
+          expr: max by (schedule) (homelab_autoscaler_schedule_provider_unresolved) == 1
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: The schedule provider of ScheduledMachine {{ $labels.schedule }} gives no answer
+            description: The machine keeps its last state. The ScheduledMachine's SpotScheduleResolved condition shows the cause and the fix.
+            runbook_url: docs/reference/reasons.md#spotscheduleresolved
         - alert: HomelabAutoscalerStartupPaused
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="StartupPaused"}) == 1
           for: 1h

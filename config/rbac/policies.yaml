@@ -614,6 +614,17 @@ spec:
       resources:
       - '*/*'
       scope: '*'
+    - apiGroups:
+      - spotschedules.5spot.finos.org
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - '*/*'
+      scope: '*'
   matchConditions:
   - name: is-dry-run
     expression: 'false'

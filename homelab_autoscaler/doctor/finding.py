@@ -37,6 +37,7 @@ class DoctorCheck(StrEnum):
     MAC_ADDRESSES = "MACAddresses"
     NODE_OBJECTS = "NodeObjects"
     RECLAIM_AGENT = "ReclaimAgent"
+    SCHEDULE_PROVIDERS = "ScheduleProviders"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 

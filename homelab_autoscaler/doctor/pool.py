@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.conditions import Severity
+from homelab_api.conditions import Severity, sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, PowerState, SlotCondition
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
@@ -193,6 +193,23 @@ def check_reclaim_agents(state: DoctorState) -> Iterator[Finding]:
             message = f"killIfCommands has no effect because {problem.cause}."
             findings.append(report(message, f"node/{node.name}", fix=f"{problem.fix}."))
     yield from findings or [check.passed(f"The reclaim agent is ready on {len(nodes)} node(s).")]
+
+
+def check_schedule_providers(state: DoctorState) -> Iterator[Finding]:
+    """Report the ScheduledMachines whose schedule provider gives no answer."""
+    check = DoctorCheck.SCHEDULE_PROVIDERS
+    if state.schedules is None:
+        yield check.skipped("You do not have permission to list ScheduledMachines.")
+        return
+    answers = [(obj, answer) for obj in state.schedules if (answer := obj.status.spot_schedule) is not None]
+    fix = "See docs/reference/reasons.md#spotscheduleresolved. Until then, the machine keeps its last state."
+    findings = [
+        check.failed(sanitize_message(f"{answer.reason}: {answer.message}"), f"sm/{state.name_of(obj)}", fix=fix)
+        for obj, answer in answers
+        if not answer.resolved
+    ]
+    if answers:  # Most installations use no schedule provider.
+        yield from findings or [check.passed(f"The schedule providers of {len(answers)} schedule(s) give an answer.")]
 
 
 def check_conditions(state: DoctorState) -> Iterator[Finding]:

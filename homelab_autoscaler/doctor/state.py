@@ -15,6 +15,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Lease, Pod
 from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.core.apps import Deployment
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
@@ -121,6 +122,7 @@ class DoctorState:
         kubelet_leases: The kubelet Leases by node name, or None if they may not be read.
         autoscaler: Cluster Autoscaler's Deployment, or None if it is missing or may not be read.
         agent_pods: The pods of the reclaim agents, or None if they may not be read.
+        schedules: The ScheduledMachines in the pools' namespaces, or None if they may not be read.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
     """
@@ -141,6 +143,7 @@ class DoctorState:
     kubelet_leases: dict[str, Lease] | None = None
     autoscaler: Deployment | None = None
     agent_pods: Sequence[Pod] | None = None
+    schedules: Sequence[ScheduledMachine] | None = ()
     probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
 
@@ -181,6 +184,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         kubelet_leases=None if leases is None else {lease.name: lease for lease in leases},
         autoscaler=_read_autoscaler(client, target),
         agent_pods=_read_if_permitted(lambda: list_agent_pods(client, names.AGENT_NAMESPACE)),
+        schedules=_read_if_permitted(lambda: list_in_pools(client, ScheduledMachine, target)),
         at=clock.now(),
     )
 

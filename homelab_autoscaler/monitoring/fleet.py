@@ -109,6 +109,16 @@ class FleetCollector(Collector):
             (((node,), 1) for node in fleet.nodes_without_agent),
         )
         yield _removal_blocked_metric(fleet.schedules)
+        yield _gauge(
+            "schedule_provider_unresolved",
+            "1 for each ScheduledMachine (NAMESPACE/NAME) whose schedule provider gives no answer",
+            ("schedule",),
+            (
+                ((f"{schedule.namespace}/{schedule.name}",), 1)
+                for schedule in fleet.schedules
+                if schedule.status.spot_schedule is not None and not schedule.status.spot_schedule.resolved
+            ),
+        )
 
 
 def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:

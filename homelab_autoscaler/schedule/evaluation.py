@@ -98,7 +98,7 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
     manual_override = parse_override(annotations)
     if manual_override is not None and now >= manual_override.until:
         manual_override = None
-    calendar = None if any(error.blocks is Blocks.SCHEDULE for error in errors) else _calendar(machine)
+    calendar = None if any(error.blocks is Blocks.SCHEDULE for error in errors) else current_calendar(machine)
     if calendar is None:
         return base_state
     change = next_change(calendar, now, manual_override)
@@ -123,7 +123,7 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
     )
 
 
-def _calendar(machine: ScheduledMachine) -> Calendar | None:
+def current_calendar(machine: ScheduledMachine) -> Calendar | None:
     """Return the calendar of a valid schedule, or None if the answer of its schedule provider is not stored yet."""
     calendar, answer = parse_schedule(machine.spec.schedule), machine.status.spot_schedule
     if not machine.spec.schedule.is_reference:

@@ -83,7 +83,11 @@ class SlotSchedules:
         effect = "keeps the machine on" if schedule.spec.mode is Mode.ALWAYS else "allows claims"
         summary = f'schedule "{schedule.name}" {effect}'
         if state.change is None:
-            return f"{summary} while {_describe_provider(schedule)}" if schedule.spec.schedule.is_reference else summary
+            return (
+                f"{summary} while {describe_schedule_provider(schedule)}"
+                if schedule.spec.schedule.is_reference
+                else summary
+            )
         return f"{summary} until {format_window_time(state.change.at, state.calendar.zone)}"
 
     def requires_machine(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
@@ -220,7 +224,7 @@ def _next_opening(state: ScheduleState) -> datetime | None:
     return state.opens_at if state.in_effect else None
 
 
-def _describe_provider(schedule: ScheduledMachine) -> str:
+def describe_schedule_provider(schedule: ScheduledMachine) -> str:
     """Return a clause with the state of the schedule provider."""
     label, answer = schedule.spec.schedule.provider_label, schedule.status.spot_schedule
     if answer is None:
@@ -240,7 +244,7 @@ def _closed_message(schedule: ScheduledMachine, state: ScheduleState) -> str:
         return f"{name} is invalid: {state.blocking_error}"
     opens_at = _next_opening(state)
     if state.calendar is None or (schedule.spec.schedule.is_reference and opens_at is None):
-        return f"{name} is closed while {_describe_provider(schedule)}"
+        return f"{name} is closed while {describe_schedule_provider(schedule)}"
     outlook = (
         f"the next window opens {format_window_time(opens_at, state.calendar.zone)}"
         if opens_at

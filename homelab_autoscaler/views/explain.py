@@ -449,4 +449,5 @@ def _capi_action(machine: ScheduledMachine, commands: CommandBuilder) -> Action:
         return Action("Return the machine when its owner has finished", commands.own("return", f"sm/{machine.name}"))
     if not machine.spec.is_enabled:
         return Action("Enable the schedule", patch(enabled_patch(machine.spec.disabled_fields, enabled=True)))
-    return Action("Show the schedule. Add --extend or --skip to change it once", commands.own("schedule", machine.name))
+    flags = "--extend" if machine.spec.schedule.is_reference else "--extend or --skip"
+    return Action(f"Show the schedule. Add {flags} to change it once", commands.own("schedule", machine.name))

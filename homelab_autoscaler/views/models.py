@@ -107,6 +107,8 @@ class ScheduleReport(JsonView):
     open: bool  # Whether the schedule allows the machine to be in the cluster now.
     changes_at: datetime | None
     """When the window closes if it is open, or opens if it is closed."""
+    schedule_provider: str | None
+    """The kind and name of the schedule provider. Null for an inline schedule."""
 
 
 @dataclass(frozen=True, slots=True)

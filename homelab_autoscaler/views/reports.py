@@ -125,6 +125,7 @@ def schedule_report(schedule: ScheduledMachine, schedule_cache: ScheduleStateCac
         message=schedule.status.message,
         open=schedule_cache.get(schedule, now).is_open,
         changes_at=SlotSchedules(schedule_cache).next_change_at([schedule], now),
+        schedule_provider=schedule.spec.schedule.provider_label or None,
     )
 
 

@@ -74,6 +74,13 @@ CASES = {
     "RemovalBlocked": manager_case(
         'homelab_autoscaler_schedule_removal_blocked{schedule="lab/web"}', 60, {"schedule": "lab/web"}, "1x90", "1x30"
     ),
+    "ScheduleProviderUnresolved": manager_case(
+        'homelab_autoscaler_schedule_provider_unresolved{schedule="lab/web"}',
+        15,
+        {"schedule": "lab/web"},
+        "1x90",
+        "1x10",
+    ),
     "StartupPaused": slot_case("StartupPaused", 60),
     "PoweredOff": manager_case(
         'homelab_autoscaler_node_powered_off{group="pool",slot="m",node="node-m"}',

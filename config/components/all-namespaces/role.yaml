@@ -67,6 +67,13 @@ rules:
   - scheduledmachines/status
   verbs:
   - patch
+- apiGroups:
+  - spotschedules.5spot.finos.org
+  resources:
+  - '*'
+  verbs:
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -23,6 +23,13 @@ rules:
   verbs:
   - patch
 - apiGroups:
+  - spotschedules.5spot.finos.org
+  resources:
+  - '*'
+  verbs:
+  - list
+  - watch
+- apiGroups:
   - ''
   resources:
   - events

@@ -24,6 +24,7 @@ from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
 from homelab_autoscaler.cli.output.times import describe_next_change, format_local_time
 from homelab_autoscaler.runtime import ConflictError, MergePatch
+from homelab_autoscaler.schedule.evaluation import current_calendar
 from homelab_autoscaler.schedule.parser import (
     Blocks,
     format_override,
@@ -32,8 +33,10 @@ from homelab_autoscaler.schedule.parser import (
     validate_override,
     validate_spec,
 )
+from homelab_autoscaler.schedule.slot_schedule import describe_schedule_provider
 from homelab_autoscaler.schedule.window import (
     SEARCH_HORIZON,
+    Calendar,
     ScheduleOverride,
     active_exception,
     is_window_open,
@@ -48,7 +51,6 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.cluster import Cluster
     from homelab_autoscaler.runtime import Client
-    from homelab_autoscaler.schedule.window import Calendar
 
     ComputeOverride = Callable[[Calendar, datetime, ScheduleOverride | None], ScheduleOverride | None]
     """Takes the schedule, the current time and the current override. Returns the new one, or None to remove it."""
@@ -93,6 +95,8 @@ def schedule(
 
     Use --extend or --skip to override the schedule once. The override expires automatically.
 
+    A schedule provider reports only its current state, so --at and --skip do not work with one.
+
     Examples:
         # Show the next 7 days
         homelab-autoscaler schedule desk-1
@@ -106,6 +110,8 @@ def schedule(
     with open_cluster(kubeconfig, context, namespace) as cluster:
         machine = _find_scheduled_machine(cluster, name)
         now = cluster.clock.now()
+        if machine.spec.schedule.is_reference:
+            _reject_future_flags(machine, cluster, at=at is not None, skip=skip)
         if compute_override is not None:
             machine = _apply_override(cluster.client, machine, now, compute_override)
     calendar = _require_calendar(machine)
@@ -120,12 +126,27 @@ def schedule(
         warn(warning)
 
 
+def _reject_future_flags(machine: ScheduledMachine, cluster: Cluster, *, at: bool, skip: bool) -> None:
+    """Raise CommandError for the flags that need to know when a schedule provider's answer will change."""
+    cause = f"{machine.spec.schedule.provider_label} reports only whether it is active now"
+    if at:
+        raise CommandError(f'cannot show schedule "{machine.name}" at another time: {cause}. Omit --at.')
+    if skip:
+        example = format_override(ScheduleOverride(cluster.clock.now() + timedelta(hours=2), open=False))
+        raise CommandError(
+            f'cannot skip a window of schedule "{machine.name}": {cause}. To keep the machine out until a given time, '
+            f"run: kubectl annotate --overwrite -n {machine.namespace} scheduledmachine {machine.name} "
+            f"{ANNOTATION_OVERRIDE}={example}"
+        )
+
+
 def _schedule_json(machine: ScheduledMachine, calendar: Calendar, shown_time: datetime) -> JsonObject:
     manual_override = parse_override(machine.metadata.annotations)
     change = next_change(calendar, shown_time, manual_override)
     return {
         "name": machine.name,
         "namespace": machine.namespace,
+        "scheduleProvider": machine.spec.schedule.provider_label or None,
         "timeZone": str(calendar.zone),
         "enabled": machine.spec.is_enabled,
         "killSwitch": machine.spec.kill_switch,
@@ -141,10 +162,14 @@ def _print_schedule(
     manual_override = parse_override(machine.metadata.annotations)
     console = Console(highlight=False, markup=False)
     console.print(f"{_name_with_slot(machine)}, time zone {calendar.zone}\n")
-    console.print(ScheduleChart(calendar, shown_time, days, manual_override, is_current_time=now is not None))
-    console.print()
-    heading = "Now" if now else format_local_time(shown_time, calendar.zone, None)
-    console.print(f"{heading}: {describe_next_change(calendar, shown_time, manual_override, now)}.")
+    if machine.spec.schedule.is_reference:
+        state = "open" if is_window_open(calendar, shown_time, manual_override) else "closed"
+        console.print(f"Now: {state}. Schedule provider: {describe_schedule_provider(machine)}.")
+    else:
+        console.print(ScheduleChart(calendar, shown_time, days, manual_override, is_current_time=now is not None))
+        console.print()
+        heading = "Now" if now else format_local_time(shown_time, calendar.zone, None)
+        console.print(f"{heading}: {describe_next_change(calendar, shown_time, manual_override, now)}.")
     exception = active_exception(calendar, shown_time)
     if manual_override is not None and shown_time < manual_override.until:
         state = "open" if manual_override.open else "closed"
@@ -187,7 +212,7 @@ def _require_calendar(machine: ScheduledMachine) -> Calendar:
     errors = [str(problem) for problem in validate_spec(machine.spec) if problem.blocks is Blocks.SCHEDULE]
     if errors:
         raise CommandError("\n  ".join([f'schedule "{machine.name}" is invalid:', *errors]))
-    return parse_schedule(machine.spec.schedule)
+    return current_calendar(machine) or parse_schedule(machine.spec.schedule)
 
 
 def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
@@ -196,6 +221,8 @@ def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
     problem = validate_override(machine.metadata.annotations)
     if problem is not None:
         messages.append(str(problem))
+    if machine.status.spot_schedule is not None and not machine.status.spot_schedule.resolved:
+        messages.append(sanitize_message(machine.status.spot_schedule.message))
     if not machine.metadata.finalizers and not machine.status.conditions:
         messages.append(
             f"the operator has not reconciled {machine.name}, so the schedule has no effect. Run "
@@ -230,7 +257,10 @@ def _apply_override(
     """
     for _ in range(_MAX_PATCH_ATTEMPTS):
         annotations = machine.metadata.annotations
-        new_override = compute_override(_require_calendar(machine), now, parse_override(annotations))
+        calendar = _require_calendar(machine)
+        if machine.spec.schedule.is_reference:
+            calendar = Calendar(calendar.zone)  # The end of the window is unknown, so an extension counts from now.
+        new_override = compute_override(calendar, now, parse_override(annotations))
         if new_override is not None and not machine.spec.is_enabled:
             fields = " and ".join(machine.spec.disabled_fields)
             raise CommandError(

@@ -2,6 +2,8 @@
 
 from datetime import timedelta
 
+from harness.schedule_provider import PLURAL as PROVIDER_PLURAL
+
 from homelab_api import names
 
 CAPI_RESOURCES = ("simulatedbootstraps", "simulatedchassis", "machines")
@@ -12,7 +14,7 @@ _MAX_OVERRUN = timedelta(seconds=GRACE_SECONDS + DRAIN_SECONDS + 20)
 
 
 class CapiMonitor:
-    """Checks every write about the ScheduledMachine `web`, which must have exactly one window in UTC.
+    """Checks every write about the ScheduledMachine `web`, which must have one window in UTC or a reference.
 
     In the violations, an "object" is the Machine, its bootstrap object or its infrastructure object.
     """
@@ -23,8 +25,11 @@ class CapiMonitor:
         self._existing = set()
         self._reclaim_requested = False
         self._last_active_at = None
+        self._last_answer = True  # A scenario sets a reference only while the machine runs.
 
     def on_write(self, write):
+        if write.resource == PROVIDER_PLURAL and not write.after["status"].get("conditions"):
+            self._last_answer = write.after["status"]["active"]
         if write.name != "web":
             return
         self.check_time(write.time)
@@ -64,6 +69,9 @@ class CapiMonitor:
         if self._schedule is None or "deletionTimestamp" in self._schedule["metadata"]:
             return False
         spec = self._schedule["spec"]
-        (window,) = spec["schedule"]["windows"]
-        inside = window["from"] <= f"{now:%H:%M}" < window["to"]
+        if "kind" in spec["schedule"]:
+            inside = self._last_answer
+        else:
+            (window,) = spec["schedule"]["windows"]
+            inside = window["from"] <= f"{now:%H:%M}" < window["to"]
         return inside and spec["schedule"]["enabled"] and not spec.get("killSwitch")

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 import orjson
 from harness.pool import PodDisruptionBudget
 from harness.scenarios.lifecycle import Scenario
+from harness.schedule_provider import NOT_READY, REPLACE_INLINE, ThirdPartyProvider
 from virtual.cluster import run_sync
 
 from capi.monitor import DRAIN_SECONDS, GRACE_SECONDS
@@ -139,6 +140,17 @@ def window_closes(cluster):
     _wait_until_removed(cluster, "Inactive")
 
 
+def schedule_provider_decides(cluster):
+    """Refer to a schedule provider that is not ready, and then inactive."""
+    provider = ThirdPartyProvider(cluster.client, "lab")
+    provider.install()
+    provider.report(active=False, conditions=NOT_READY)
+    cluster.apply_schedule("web", schedule=REPLACE_INLINE)
+    cluster.wait("the answer is stored", lambda: cluster.scheduled_machine("web").status.spot_schedule)
+    provider.report(active=False)
+    _wait_until_removed(cluster, "Inactive")
+
+
 def requested_again(cluster):
     """Open the window, enable the schedule and clear the kill switch."""
     cluster.apply_schedule("web", schedule={**_window(), "enabled": True}, killSwitch=False)
@@ -185,6 +197,7 @@ CAPI_SCENARIOS = tuple(
     for before, action, creates in (
         (new, window_opens, _ONCE),
         (new, creation_fails_at_first, _ONCE),
+        (running, schedule_provider_decides, _ONCE),
         *(
             (running, action, _ONCE)
             for action in (window_closes, invalid_time_zone, kill_switch_set, reclaimed, namespace_deleted)

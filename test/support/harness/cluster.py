@@ -8,7 +8,7 @@ from __future__ import annotations
 import itertools
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, NoReturn, Self
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self
 
 import structlog
 import yaml
@@ -87,19 +87,27 @@ class HarnessCluster:
 
     supports_concurrency = True
 
-    def __init__(self, folder: Path, server: ApiServerOptions | None = None, *, embedded: bool = False) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        server: ApiServerOptions | None = None,
+        *,
+        embedded: bool = False,
+        companions: tuple[Any, ...] = (),
+    ) -> None:
         """Configure the cluster without starting it.
 
         Args:
             folder: Directory for generated files.
             server: Options for the embedded API server.
             embedded: Use the embedded control plane even if a real one is available.
+            companions: Additional simulators, such as Cluster API.
         """
         self._folder = folder
         self._room = MachineRoom()
         # On a busy machine a simulated kubelet can be seconds late. That must not count as a missing heartbeat.
         timings = replace(Timings().scaled(TIME_FACTOR), node_grace=4.0)
-        simulators = SimulatorOptions(timings=timings, companions=(self._room,))
+        simulators = SimulatorOptions(timings=timings, companions=(self._room, *companions))
         self._assets = None if embedded else real_assets()
         self._cluster = (
             AttachedCluster(self._assets, simulators)

@@ -71,6 +71,13 @@ rules:
       - scheduledmachines/status
     verbs:
       - patch
+  - apiGroups:
+      - spotschedules.5spot.finos.org
+    resources:
+      - '*'
+    verbs:
+      - list
+      - watch
 {{- end }}
 {{- end }}
 {{- if .Values.allNamespaces.enabled }}

@@ -27,6 +27,13 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - spotschedules.5spot.finos.org
+    resources:
+      - '*'
+    verbs:
+      - list
+      - watch
+  - apiGroups:
       - ''
     resources:
       - events
@@ -156,6 +163,17 @@ spec:
         scope: '*'
       - apiGroups:
           - k0smotron.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - '*/*'
+        scope: '*'
+      - apiGroups:
+          - spotschedules.5spot.finos.org
         apiVersions:
           - '*'
         operations:

@@ -205,6 +205,15 @@ spec:
           for: '1h'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerScheduleProviderUnresolved
+          annotations:
+            description: 'The machine keeps its last state. The ScheduledMachine''s SpotScheduleResolved condition shows the cause and the fix.'
+            runbook_url: 'docs/reference/reasons.md#spotscheduleresolved'
+            summary: 'The schedule provider of ScheduledMachine {{ "{{" }} $labels.schedule }} gives no answer'
+          expr: 'max by (schedule) (homelab_autoscaler_schedule_provider_unresolved) == 1'
+          for: '15m'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerStartupPaused
           annotations:
             description: 'The machine is powered off 24 hours after the cordon. Finish the upgrade or maintenance, then uncordon the node.'

@@ -800,6 +800,17 @@ spec:
         resources:
           - '*/*'
         scope: '*'
+      - apiGroups:
+          - spotschedules.5spot.finos.org
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - '*/*'
+        scope: '*'
   validations:
     - expression: 'false'
       message: 'the installation is in dry-run mode. To end it, set the Helm value dryRun=false'

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from harness.scenarios.lifecycle import Scenario, wait_until_off, wait_until_ready
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN, LONG_OVERRIDE, ScheduleClient
+from harness.schedule_provider import NOT_READY, REFERENCE, ThirdPartyProvider
 from homelab_api.v2alpha1 import Call
 
 if TYPE_CHECKING:
@@ -89,6 +90,19 @@ def two_windows_in_one_day(pool: PoolClient, machine: str) -> None:
     ScheduleClient(pool).define(machine, {"windows": windows}, gracefulShutdownTimeout="3m")
     _wait_until_active(pool)
     pool.run_pod(f"node-{machine}")
+    _wait_until_unclaimed(pool)
+
+
+def schedule_provider_decides(pool: PoolClient, machine: str) -> None:
+    """A schedule provider is active, then not ready, then inactive. The machine stays on until the last step."""
+    schedule, provider = ScheduleClient(pool), ThirdPartyProvider(pool.client, pool.namespace)
+    provider.install()
+    provider.report(active=True)
+    schedule.define(machine, REFERENCE, **_NO_GRACE)
+    _wait_until_active(pool)
+    provider.report(active=False, conditions=NOT_READY)
+    pool.until("not ready", lambda: schedule.condition_reason("SpotScheduleResolved") == "ProviderNotReady")
+    provider.report(active=False)
     _wait_until_unclaimed(pool)
 
 
@@ -287,6 +301,7 @@ SCHEDULE_SCENARIOS: Final = (
     _with_open_window(window_reopens_during_drain, wait_for_end=wait_until_active_and_ready),
     Scenario(claim_expires_during_window, wait_for_end=wait_until_active_and_ready, virtual_only=True),
     Scenario(window_closes_before_boot, wait_for_end=wait_until_active_and_ready),
+    Scenario(schedule_provider_decides, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
     Scenario(two_windows_in_one_day, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
     Scenario(
         scheduled_startups_fail,
