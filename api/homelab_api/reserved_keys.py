@@ -65,6 +65,9 @@ LABELS: Final = KeyRule(
     f"{_ROLES}|kubernetes[.]io/role|{_in_domains('node.kubernetes.io', 'topology.kubernetes.io')}",
     "use your own domain, topology.kubernetes.io, node.kubernetes.io, or a role that is not a control plane role",
 )
+LABEL_TARGET_CLUSTER: Final = "5spot.finos.org/target-cluster"
+"""A Machine label in 5-Spot's examples. It means nothing to the operator."""
+MACHINE_LABELS: Final = KeyRule(f"{LABELS.exceptions}|{_any_of(LABEL_TARGET_CLUSTER)}", LABELS.hint)
 TAINTS: Final = KeyRule(_ROLES, "use your own domain, or a role that is not a control plane role")
 TAINTS_TO_REMOVE: Final = KeyRule(
     f"{_ROLES}|{_any_of(names.TAINT_UNINITIALIZED)}|{_in_domains('cluster-autoscaler.kubernetes.io')}",

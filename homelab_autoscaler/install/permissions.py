@@ -255,6 +255,7 @@ CLUSTER_API_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, "cluster.x-k8s.io", "clusters", ("get",), "skip Clusters that are being deleted"
     ),
+    Permission(PermissionScope.CLUSTER, "controlplane.cluster.x-k8s.io", "*", ("get",), "the version of a new Machine"),
     Permission(
         PermissionScope.CLUSTER, "cluster.x-k8s.io", "machines", _MANAGE_VERBS, "the Machine of a ScheduledMachine"
     ),
@@ -265,6 +266,6 @@ CLUSTER_API_PERMISSIONS: Final = (
 )
 """Cluster-wide permissions for Cluster API machines. The Kustomize component `cluster-api` grants them.
 
-The kinds of the installed Cluster API providers are not known in advance, so the bootstrap and infrastructure API
-groups use a wildcard.
+The kinds of the installed Cluster API providers are not known in advance, so the bootstrap, control plane and
+infrastructure API groups use a wildcard.
 """

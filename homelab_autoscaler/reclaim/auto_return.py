@@ -1,13 +1,15 @@
 """Disables a machine's schedule on reclaim, and decides when the machine returns automatically.
 
-One patch sets `enabled: false` and an annotation that identifies the reclaim request. If the schedule is later enabled
-while that annotation is present, a user has re-enabled it, and the machine returns. This is an "automatic return".
+One patch sets an `enabled` field to false, and annotations that identify the reclaim request and that field. The field
+is `spec.schedule.enabled` for an inline schedule, and `spec.enabled` otherwise. If the schedule is later enabled
+while the annotations are present, a user has re-enabled it, and the machine returns. This is an "automatic return".
 Repeated automatic returns use an increasing delay, because the process that caused the reclaim may still be running and
 would trigger it again.
 
-There are two exceptions. Enabling the schedule never ends a manual reclaim, because a GitOps tool may reapply
+There are three exceptions. Enabling the schedule never ends a manual reclaim, because a GitOps tool may reapply
 `enabled: true` every minute. A machine that counts as reclaimed only because its owner powered it on returns when its
-next window opens.
+next window opens. Replacing an inline schedule with a reference can reset `spec.schedule.enabled`, so such a machine
+must be returned explicitly.
 
 A ScheduledMachine refers to a slot or creates a Cluster API ("capi") machine. For both, the functions here compute the
 reclaim record, `status.reclaim`. Its `handled_at` is None until the reclaim is complete, `returned_at` is set once an
@@ -19,6 +21,7 @@ See docs/design/reclaim.md. The design follows the emergency reclaim documentati
 
 from __future__ import annotations
 
+import json
 from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
@@ -26,11 +29,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_RECLAIM_DISABLED,
+    ANNOTATION_RECLAIM_FIELD,
     ANNOTATION_RETURN_NOW,
+    EnabledField,
     MachineCondition,
     MachineReason,
     ReclaimStatus,
     ScheduledMachine,
+    enabled_patch,
 )
 from homelab_api.meta import Condition, format_time
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
@@ -39,6 +45,9 @@ from homelab_autoscaler.runtime import MergePatch, NotFoundError
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, EventRecorder
     from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, ReclaimRequest
+
+RECLAIM_ANNOTATIONS: Final = (ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_FIELD)
+"""The annotations that a reclaim adds to a ScheduledMachine. A return removes them."""
 
 
 class ScheduleDisabler:
@@ -61,18 +70,21 @@ class ScheduleDisabler:
         """
         if machine.deleting or machine.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED) == request_id:
             return
-        body = {
-            "metadata": {
-                "resourceVersion": machine.metadata.resource_version,
-                "annotations": {ANNOTATION_RECLAIM_DISABLED: request_id, **_return_now_removal(machine)},
-            },
-            "spec": {"schedule": {"enabled": False}},
+        earlier_field = field_disabled_by_reclaim(machine)
+        field = earlier_field or (EnabledField.SPEC if machine.spec.schedule.is_reference else EnabledField.SCHEDULE)
+        is_disabled_by_user = earlier_field is None and field in machine.spec.disabled_fields
+        annotations = {
+            ANNOTATION_RECLAIM_DISABLED: request_id,
+            ANNOTATION_RECLAIM_FIELD: "" if is_disabled_by_user else field,
+            **_return_now_removal(machine),
         }
+        metadata = {"resourceVersion": machine.metadata.resource_version, "annotations": annotations}
+        body = {"metadata": metadata, **enabled_patch([field], enabled=False)}
         try:
             self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
         except NotFoundError:
             return
-        text = f"a reclaim disabled the schedule ({reason}). To enable it, run: {reenable_command(machine)}"
+        text = f"a reclaim disabled the schedule ({reason}). To enable it, run: {reenable_command(machine, field)}"
         self._events.event(machine, "Warning", MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
 
     def clear_annotations(self, machine: ScheduledMachine) -> None:
@@ -80,7 +92,7 @@ class ScheduleDisabler:
         body = {
             "metadata": {
                 "uid": machine.uid,
-                "annotations": {ANNOTATION_RECLAIM_DISABLED: None, **_return_now_removal(machine)},
+                "annotations": {**dict.fromkeys(RECLAIM_ANNOTATIONS), **_return_now_removal(machine)},
             }
         }
         with suppress(NotFoundError):
@@ -95,17 +107,40 @@ def _return_now_removal(machine: ScheduledMachine) -> dict[str, None]:
     return {ANNOTATION_RETURN_NOW: None} if ANNOTATION_RETURN_NOW in machine.metadata.annotations else {}
 
 
+def _recorded_field(machine: ScheduledMachine) -> str:
+    """Return the field that the last reclaim set to false, or "" if there is none."""
+    annotations = machine.metadata.annotations
+    if ANNOTATION_RECLAIM_DISABLED not in annotations:
+        return ""
+    return annotations.get(ANNOTATION_RECLAIM_FIELD, EnabledField.SCHEDULE)  # Older versions record no field.
+
+
+def field_disabled_by_reclaim(machine: ScheduledMachine) -> EnabledField | None:
+    """Return the field that is still false because of a reclaim, or None. A return enables only this field."""
+    record = machine.status.reclaim
+    if record is not None and record.returned_at is not None and _was_disabled_by(machine, record, ""):
+        return None  # The automatic return of a slot keeps the annotations, so a user has disabled it since.
+    return next((field for field in machine.spec.disabled_fields if field == _recorded_field(machine)), None)
+
+
+def _was_schedule_replaced(machine: ScheduledMachine) -> bool:
+    """Return whether the inline schedule that a reclaim disabled has since been replaced with a reference."""
+    return machine.spec.schedule.is_reference and _recorded_field(machine) == EnabledField.SCHEDULE
+
+
 def was_reenabled(machine: ScheduledMachine) -> bool:
     """Return whether the schedule was enabled again after a reclaim disabled it."""
-    return machine.spec.is_enabled and ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
+    was_disabled = ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
+    return was_disabled and machine.spec.is_enabled and not _was_schedule_replaced(machine)
 
 
-def reenable_command(machine: ScheduledMachine) -> str:
-    """Return the command that a user can run to resume the schedule after a reclaim."""
-    if machine.status.reclaim is not None and machine.status.reclaim.by_hand:
-        return f"homelab-autoscaler return sm/{machine.name} --namespace {machine.namespace}"
-    patch = """'{"spec":{"schedule":{"enabled":true}}}'"""
-    return f"kubectl patch -n {machine.namespace} scheduledmachine {machine.name} --type merge -p {patch}"
+def reenable_command(machine: ScheduledMachine, field: EnabledField) -> str:
+    """Return the command that a user can run to resume the schedule after a reclaim has set `field` to false."""
+    if (machine.status.reclaim is not None and machine.status.reclaim.by_hand) or _was_schedule_replaced(machine):
+        target = machine.spec.slot_ref.name if machine.spec.slot_ref is not None else f"sm/{machine.name}"
+        return f"homelab-autoscaler return {target} --namespace {machine.namespace}"
+    patch = json.dumps(enabled_patch([field], enabled=True), separators=(",", ":"))
+    return f"kubectl patch -n {machine.namespace} scheduledmachine {machine.name} --type merge -p '{patch}'"
 
 
 _RETURN_DELAYS: Final = tuple(timedelta(minutes=minutes) for minutes in (0, 1, 2, 4, 8, 16, 30))
@@ -170,15 +205,16 @@ def is_capi_reclaimed(machine: ScheduledMachine) -> bool:
     return record.handled_at is None or ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
 
 
-def is_manually_reclaimed(machine: ScheduledMachine) -> bool:
-    """Return whether a user reclaimed a Cluster API machine manually and has not returned it yet.
+def needs_explicit_return(machine: ScheduledMachine) -> bool:
+    """Return whether a Cluster API machine is reclaimed, and enabling its schedule does not return it.
 
-    A reclaim is manual if its request came from a user and not from the agent. Such a request has the node annotation
-    `reclaim-by-hand`, which is recorded as `status.reclaim.byHand`.
+    That is the case if the request came from a user and not from the agent, which is recorded as
+    `status.reclaim.byHand`, or if the schedule was replaced.
     """
     record = machine.status.reclaim
-    manual = record is not None and bool(record.by_hand)
-    return manual and is_capi_reclaimed(machine) and ANNOTATION_RETURN_NOW not in machine.metadata.annotations
+    if record is None or ANNOTATION_RETURN_NOW in machine.metadata.annotations:
+        return False
+    return is_capi_reclaimed(machine) and (bool(record.by_hand) or _was_schedule_replaced(machine))
 
 
 def return_delayed_condition(until: datetime) -> Condition:

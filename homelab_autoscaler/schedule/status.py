@@ -14,13 +14,12 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import merge_conditions, new_condition, sanitize_message
 from homelab_api.fivespot.v1beta1 import (
-    ANNOTATION_RECLAIM_DISABLED,
     MachineCondition,
     MachinePhase,
     MachineReason,
     ScheduledMachineStatus,
 )
-from homelab_autoscaler.reclaim.auto_return import is_manually_reclaimed, reenable_command
+from homelab_autoscaler.reclaim.auto_return import field_disabled_by_reclaim, needs_explicit_return, reenable_command
 from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.schedule.window import format_window_time
 
@@ -96,6 +95,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         _spec_valid_condition(schedule),
         *_resolved_conditions(snapshot.answer),
         *reported.values(),
+        *([_kata_ignored_condition()] if machine.spec.kata is not None else []),
     ]
     # Stored conditions of other types are dropped. Those that are kept supply their transition times.
     current_types = {entry.type for entry in conditions}
@@ -177,12 +177,12 @@ def _scheduled(status: bool | None, reason: MachineReason, text: str) -> Conditi
 
 def _scheduled_while_disabled(snapshot: ScheduleSnapshot) -> Condition:
     machine = snapshot.machine
-    disabled_by_reclaim = ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
-    if not disabled_by_reclaim:
+    field = field_disabled_by_reclaim(machine)
+    if field is None:
         return _scheduled(False, MachineReason.SCHEDULE_DISABLED, f"never, while {machine.spec.disabled_reason}")
     reclaim = machine.status.reclaim
     detail = f" ({reclaim.reason})" if reclaim is not None and reclaim.reason else ""
-    text = f"disabled by a reclaim{detail}. To enable the schedule, run: {reenable_command(machine)}"
+    text = f"disabled by a reclaim{detail}. To enable the schedule, run: {reenable_command(machine, field)}"
     return _scheduled(False, MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
 
 
@@ -238,6 +238,11 @@ def _spec_valid_condition(schedule: ScheduleState) -> Condition:
     return new_condition(MachineCondition.SPEC_VALID, False, MachineReason.INVALID_SPEC, text)
 
 
+def _kata_ignored_condition() -> Condition:
+    text = "spec.kata is ignored. Install the Kata configuration with the bootstrap provider, and remove the field"
+    return new_condition(MachineCondition.KATA_IGNORED, True, MachineReason.NOT_SUPPORTED, text)
+
+
 def _ready_condition(
     snapshot: ScheduleSnapshot, phase: MachinePhase, reason: MachineReason, machine: Condition | None, message: str
 ) -> Condition:
@@ -265,9 +270,9 @@ def _ready_condition(
 
 def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str, machine_text: str) -> str:
     """Return a one-sentence explanation of the phase."""
-    if phase is MachinePhase.DISABLED and is_manually_reclaimed(snapshot.machine):
-        # Use the Inactive message, because the Disabled one advises enabling the schedule, which would not end a
-        # manual reclaim.
+    if phase is MachinePhase.DISABLED and needs_explicit_return(snapshot.machine):
+        # Use the Inactive message, because the Disabled one advises enabling the schedule, which would not end
+        # this reclaim.
         phase = MachinePhase.INACTIVE
     if phase is MachinePhase.TERMINATED:
         return "the kill switch keeps the machine out of the cluster. To bring it back, set spec.killSwitch to false"

@@ -17,9 +17,9 @@ from homelab_api.fivespot.v1beta1 import SCHEDULE_PROVIDER_GROUP
 from homelab_api.meta import abbreviate
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Sequence
 
-    from homelab_api.fivespot.v1beta1 import EmbeddedObject, NodeTaint, Schedule, ScheduledMachineSpec
+    from homelab_api.fivespot.v1beta1 import EmbeddedObject, ExtraMetadata, NodeTaint, Schedule, ScheduledMachineSpec
 
 _MAX_QUOTED_LENGTH: Final = 80
 """Maximum number of characters of a value to quote in a message."""
@@ -70,7 +70,9 @@ K0SMOTRON: Final = "k0smotron.io"
 BOOTSTRAP_GROUPS: Final = ("bootstrap.cluster.x-k8s.io", K0SMOTRON)
 INFRASTRUCTURE_GROUPS: Final = ("infrastructure.cluster.x-k8s.io", K0SMOTRON)
 RESERVED_METADATA_PREFIXES: Final = ("kubernetes.io/", "k8s.io/", "cluster.x-k8s.io/", "5spot.finos.org/")
-"""Label and annotation key prefixes that `machineTemplate` must not use."""
+"""Label and annotation key prefixes that the Cluster API objects must not get from a ScheduledMachine."""
+_FIVE_SPOT_EXAMPLE_KEYS: Final = ("5spot.finos.org/scheduled-by", reserved_keys.LABEL_TARGET_CLUSTER)
+"""Allowed despite their prefix, because 5-Spot's examples use them. They mean nothing to the operator."""
 TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 MAX_LABEL_LENGTH: Final = 63
@@ -85,6 +87,7 @@ SHORT_PATTERN_LENGTH: Final = 3
 # The Kubernetes syntax of a label value and of a DNS subdomain.
 _LABEL_VALUE: Final = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?")
 _DOMAIN: Final = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+_VERSION: Final = re.compile(r"v?(0|[1-9][0-9]*)([.](0|[1-9][0-9]*)){2}([-+][-+.0-9A-Za-z]{1,128})?")
 _VALUE_HINT: Final = "use at most 63 letters, digits, dashes, dots and underscores, with a letter or digit at each end"
 _KEY_HINT: Final = "use NAME or DOMAIN/NAME, such as example.com/rack, with at most 63 characters in NAME"
 
@@ -146,6 +149,11 @@ def is_label_key(text: str) -> bool:
     return len(domain) <= _MAX_DOMAIN_LENGTH and _DOMAIN.fullmatch(domain) is not None
 
 
+def is_kubernetes_version(text: str) -> bool:
+    """Return whether the text is a version that Cluster API accepts, such as `v1.34.1` or `1.34.1+k0s.0`."""
+    return _VERSION.fullmatch(text) is not None
+
+
 def validate_patterns(patterns: Sequence[str]) -> Iterator[FieldError]:
     """Validate the `killIfCommands` of a ScheduledMachine or a slot."""
     for index, pattern in enumerate(patterns):
@@ -181,10 +189,10 @@ def _validate_cluster_api_fields(spec: ScheduledMachineSpec) -> Iterator[FieldEr
     yield from _validate_embedded_object("spec.bootstrapSpec", spec.bootstrap_spec, BOOTSTRAP_GROUPS)
     yield from _validate_embedded_object("spec.infrastructureSpec", spec.infrastructure_spec, INFRASTRUCTURE_GROUPS)
     if spec.machine_template is not None:
-        yield from _validate_metadata("spec.machineTemplate.labels", spec.machine_template.labels, are_labels=True)
-        yield from _validate_metadata(
-            "spec.machineTemplate.annotations", spec.machine_template.annotations, are_labels=False
-        )
+        yield from _validate_metadata("spec.machineTemplate", spec.machine_template, reaches_node=True)
+    if spec.version is not None and not is_kubernetes_version(spec.version):
+        fix = "use a full version such as v1.34.1, or remove the field to use the cluster's version"
+        yield FieldError("spec.version", spec.version, fix, Blocks.CREATION, "is not a Kubernetes version")
     yield from validate_taints(spec.node_taints or ())
 
 
@@ -208,20 +216,30 @@ def _validate_embedded_object(
         )
     if not embedded.kind:
         yield FieldError(f"{field}.kind", "", "set a kind, such as K0sWorkerConfig", Blocks.CREATION, "is not allowed")
+    if embedded.metadata is None:
+        return
+    for name, value in (("name", embedded.metadata.name), ("namespace", embedded.metadata.namespace)):
+        if value:
+            fix = f"remove the field, because the object always gets the {name} of the ScheduledMachine"
+            yield FieldError(f"{field}.metadata.{name}", value, fix, Blocks.CREATION, "is not allowed")
+    yield from _validate_metadata(f"{field}.metadata", embedded.metadata, reaches_node=False)
 
 
-def _validate_metadata(field: str, entries: Mapping[str, str], *, are_labels: bool) -> Iterator[FieldError]:
-    for key, value in entries.items():
-        path = f"{field}[{abbreviate(key, _MAX_QUOTED_LENGTH)}]"
-        if key.startswith(RESERVED_METADATA_PREFIXES):
-            yield _reserved_key_error(path, key, RESERVED_METADATA_PREFIXES)
-        elif are_labels and reserved_keys.LABELS.is_reserved(key, value):  # Cluster API copies some labels to the node.
-            yield FieldError(path, key, reserved_keys.LABELS.hint, Blocks.CREATION, "is reserved")
-        elif not is_label_key(key if are_labels else key.lower()):
-            # Kubernetes lowercases an annotation key before validating it.
-            yield FieldError(path, key, _KEY_HINT, Blocks.CREATION, "is not a valid key")
-        if are_labels and not is_label_value(value):
-            yield FieldError(path, value, _VALUE_HINT, Blocks.CREATION, "is not a valid label value")
+def _validate_metadata(field: str, metadata: ExtraMetadata, *, reaches_node: bool) -> Iterator[FieldError]:
+    """Validate labels and annotations. `reaches_node` is for the Machine, whose labels Cluster API can copy."""
+    for name, entries in (("labels", metadata.labels), ("annotations", metadata.annotations)):
+        are_labels = name == "labels"
+        for key, value in entries.items():
+            path = f"{field}.{name}[{abbreviate(key, _MAX_QUOTED_LENGTH)}]"
+            if key.startswith(RESERVED_METADATA_PREFIXES) and key not in _FIVE_SPOT_EXAMPLE_KEYS:
+                yield _reserved_key_error(path, key, RESERVED_METADATA_PREFIXES)
+            elif are_labels and reaches_node and reserved_keys.MACHINE_LABELS.is_reserved(key, value):
+                yield FieldError(path, key, reserved_keys.MACHINE_LABELS.hint, Blocks.CREATION, "is reserved")
+            elif not is_label_key(key if are_labels else key.lower()):
+                # Kubernetes lowercases an annotation key before validating it.
+                yield FieldError(path, key, _KEY_HINT, Blocks.CREATION, "is not a valid key")
+            if are_labels and not is_label_value(value):
+                yield FieldError(path, value, _VALUE_HINT, Blocks.CREATION, "is not a valid label value")
 
 
 def validate_taints(taints: Sequence[NodeTaint]) -> Iterator[FieldError]:

@@ -43,6 +43,12 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - controlplane.cluster.x-k8s.io
+  resources:
+  - '*'
+  verbs:
+  - get
+- apiGroups:
   - cluster.x-k8s.io
   resources:
   - machines

@@ -10,7 +10,7 @@ import typer
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine, enabled_patch
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import (
     DisplayStatus,
@@ -39,6 +39,7 @@ from homelab_autoscaler.cli.lookup import (
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
 from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_ejection
 from homelab_autoscaler.lifecycle.snapshot import recorded_node_name
+from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS, field_disabled_by_reclaim
 from homelab_autoscaler.runtime import AlreadyExistsError, ForbiddenError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
@@ -256,13 +257,12 @@ def _return_slot(client: Client, slot: Node, *, keep_disabled: bool) -> str:
     node_reclaim = _find_reclaim(client, slot)
     if node_reclaim is None:
         raise CommandError(f"cannot return {slot.name}: it is not reclaimed")
-    reenabled = [] if keep_disabled else _reenable_schedules(client, list_slot_schedules(client, slot))
+    reenabled = {} if keep_disabled else _reenable_schedules(client, list_slot_schedules(client, slot))
     client.delete(NodeReclaim, slot.name, slot.namespace, uid=node_reclaim.uid)
     if not keep_disabled:
         # Repeat this step, because a reclaim that was still removing pods may have disabled the schedule again.
-        reenabled_again = _reenable_schedules(client, list_slot_schedules(client, slot))
-        reenabled += [name for name in reenabled_again if name not in reenabled]
-    return "; ".join([f"{slot.name} returned", *(f'schedule "{name}" enabled' for name in reenabled)])
+        reenabled |= _reenable_schedules(client, list_slot_schedules(client, slot))
+    return "; ".join([f"{slot.name} returned", *map(_describe_schedule, reenabled.values())])
 
 
 def _return_capi_machine(client: Client, machine: ScheduledMachine, *, keep_disabled: bool) -> str:
@@ -272,21 +272,29 @@ def _return_capi_machine(client: Client, machine: ScheduledMachine, *, keep_disa
             f"cannot return sm/{machine.name} with --keep-disabled: a Cluster API machine is returned by enabling its "
             "schedule. Run the command without this flag."
         )
-    if not _reenable_schedules(client, [machine]):
+    returned = _reenable_schedules(client, [machine]).get(machine.name)
+    if returned is None:
         raise CommandError(f"cannot return sm/{machine.name}: it is not reclaimed")
-    return f'schedule "{machine.name}" enabled; its machine joins the cluster when a window is open'
+    outlook = "; its machine joins the cluster when a window is open" if returned.spec.is_enabled else ""
+    return _describe_schedule(returned) + outlook
 
 
-def _reenable_schedules(client: Client, machines: list[ScheduledMachine]) -> list[str]:
-    """Enable only the schedules that a reclaim disabled, and return their names."""
-    disabled = [machine for machine in machines if ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations]
-    for machine in disabled:
-        body = {
-            "metadata": {"uid": machine.uid, "annotations": {ANNOTATION_RECLAIM_DISABLED: None}},
-            "spec": {"schedule": {"enabled": True}},
-        }
-        client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
-    return [machine.name for machine in disabled]
+def _describe_schedule(machine: ScheduledMachine) -> str:
+    state = "enabled" if machine.spec.is_enabled else f"stays disabled, because {machine.spec.disabled_reason}"
+    return f'schedule "{machine.name}" {state}'
+
+
+def _reenable_schedules(client: Client, machines: list[ScheduledMachine]) -> dict[str, ScheduledMachine]:
+    """Undo only what a reclaim did to the schedules, and return the updated ones by name."""
+    updated = {}
+    for machine in machines:
+        if ANNOTATION_RECLAIM_DISABLED not in machine.metadata.annotations:
+            continue
+        field = field_disabled_by_reclaim(machine)
+        metadata = {"uid": machine.uid, "annotations": dict.fromkeys(RECLAIM_ANNOTATIONS)}
+        body = {"metadata": metadata, **enabled_patch([field] if field else [], enabled=True)}
+        updated[machine.name] = client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
+    return updated
 
 
 return_app = single_command_app(return_machine)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.fivespot.v1beta1 import EnabledField
 from homelab_autoscaler.install.roles import MANAGER
 
 if TYPE_CHECKING:
@@ -147,6 +148,11 @@ def changes_only_metadata(*fields: str) -> str:
     """
     set_by_server = ("generation", "managedFields", "resourceVersion")
     return changes_only("dyn(oldObject.metadata)", "dyn(object.metadata)", [*fields, *set_by_server])
+
+
+def enables_no_schedule(old: str, new: str) -> str:
+    """Return a CEL expression that is true if each `enabled` field of a ScheduledMachine that was false stays false."""
+    return " && ".join(f"({old}.{field} || !{new}.{field})" for field in EnabledField)
 
 
 def matches_glob(text: str, patterns: str) -> str:

@@ -36,11 +36,14 @@ def reserved_keys_policy() -> Policy:
 
     An entry that the object already has is accepted, so that an older object can still be corrected and deleted.
     """
-    label_fields = ("spec.nodeLabels", "spec.machineTemplate.labels")
+    label_fields = {
+        "spec.nodeLabels": reserved_keys.LABELS,
+        "spec.machineTemplate.labels": reserved_keys.MACHINE_LABELS,
+    }
     taint_fields = {"spec.nodeTaints": reserved_keys.TAINTS, "spec.taintsToRemove": reserved_keys.TAINTS_TO_REMOVE}
     variables: dict[str, str] = {}
     validations = []
-    for path, rule in (dict.fromkeys(label_fields, reserved_keys.LABELS) | taint_fields).items():
+    for path, rule in (label_fields | taint_fields).items():
         name = path.rpartition(".")[2]
         new, old = f"variables.{name}", f"variables.{name}Before"
         empty = "{}" if path in label_fields else "[]"

@@ -21,6 +21,7 @@ from homelab_autoscaler.install.policies.builder import (
     Policy,
     changes_only,
     changes_only_metadata,
+    enables_no_schedule,
     is_operator,
     is_service_account,
     metadata_map,
@@ -37,7 +38,9 @@ DRY_RUN_POLICY: Final = f"{MANAGER}-operator-dry-run"
 CLUSTER_API_POLICY: Final = f"{MANAGER}-operator-cluster-api"
 
 _WRITES: Final = ("CREATE", "UPDATE", "DELETE")
-_CAPI_GROUPS: Final = sorted({entry.group for entry in CLUSTER_API_PERMISSIONS} - {"", fivespot.GROUP})
+_CAPI_GROUPS: Final = sorted(
+    {entry.group for entry in CLUSTER_API_PERMISSIONS if "create" in entry.verbs} - {"", fivespot.GROUP}
+)
 _CAPI_CONTROL_PLANE_LABEL: Final = "cluster.x-k8s.io/control-plane"
 _CAPI_MACHINE_SET_LABEL: Final = "cluster.x-k8s.io/set-name"
 
@@ -66,9 +69,10 @@ def fields_policy(install: InstallNamespaces) -> Policy:
         ),
         ("scheduledmachines",): require(
             f"{changes_only_metadata('annotations', 'finalizers')}"
-            f" && {changes_only('variables.old.spec', 'variables.new.spec', ['schedule'])}"
-            f" && {changes_only('variables.old.spec.schedule', 'variables.new.spec.schedule', ['enabled'])}",
-            "the operator can change only schedule.enabled in the spec of a ScheduledMachine",
+            f" && {changes_only('variables.old.spec', 'variables.new.spec', ['enabled', 'schedule'])}"
+            f" && {changes_only('variables.old.spec.schedule', 'variables.new.spec.schedule', ['enabled'])}"
+            f" && {enables_no_schedule('variables.old', 'variables.new')}",
+            "in the spec of a ScheduledMachine, the operator can only set enabled and schedule.enabled to false",
         ),
         ("events",): require(
             "[variables.old, variables.new].all(event, event == null"

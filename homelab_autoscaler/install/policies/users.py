@@ -16,6 +16,7 @@ from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.install.policies.builder import (
     Policy,
     changed_keys,
+    enables_no_schedule,
     is_operator,
     is_unchanged,
     metadata_map,
@@ -125,7 +126,7 @@ def _reclaims_policy(conditions: dict[str, str]) -> Policy:
 
 
 def _schedules_policy(conditions: dict[str, str]) -> Policy:
-    templates = ("clusterName", "bootstrapSpec", "infrastructureSpec", "machineTemplate", "nodeTaints")
+    templates = ("clusterName", "bootstrapSpec", "infrastructureSpec", "machineTemplate", "version", "nodeTaints")
     created_kinds = {
         "Cluster API Machines": _may_on_machines("create"),
         **{f"the kind in spec.{field}": _may_create(field) for field in ("bootstrapSpec", "infrastructureSpec")},
@@ -158,6 +159,7 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
     reclaims, slot_name = NodeReclaim.resource, f"{_EITHER}.spec.slotRef.name"
     hint = _grant_hint(_RECLAIM, reclaims, "owner")
     disabled_by = fivespot.ANNOTATION_RECLAIM_DISABLED
+    protected = [disabled_by, fivespot.ANNOTATION_RECLAIM_FIELD, fivespot.ANNOTATION_RETURN_NOW]
 
     def patterns(obj: str) -> str:
         return f"({obj} != null && has({obj}.spec.killIfCommands) ? {obj}.spec.killIfCommands : [])"
@@ -167,7 +169,7 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
         rules=[resource_rule(_SCHEDULES.group, _SCHEDULES.plural, operations=_ALL_WRITES)],
         conditions=conditions,
         variables={
-            **_changed_annotations(exempt=f"!(key in {[disabled_by, fivespot.ANNOTATION_RETURN_NOW]})"),
+            **_changed_annotations(exempt=f"!(key in {protected})"),
             "ownsSlot": f"{_may(_RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}",
             "ownsCapiMachine": f"{_may_on_machines('create')} || {_may_on_machines('delete')}",
             "mayReclaim": (
@@ -187,8 +189,8 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
                 f"you are not allowed to change the owners of a schedule that has spec.killIfCommands. {hint}",
             ),
             require(
-                f"object == null || !('{disabled_by}' in variables.before) || oldObject.spec.schedule.enabled || "
-                "!object.spec.schedule.enabled || variables.mayReclaim",
+                f"object == null || !('{disabled_by}' in variables.before) || "
+                f"{enables_no_schedule('oldObject', 'object')} || variables.mayReclaim",
                 f"you are not allowed to enable this schedule, which returns the reclaimed machine. {hint}",
             ),
             _require_same_annotations(hint, unless="object == null || variables.mayReclaim"),

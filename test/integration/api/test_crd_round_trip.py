@@ -8,8 +8,8 @@ from homelab_api.crd import definitions
 from homelab_api.fivespot.v1beta1 import (
     ClaimRef,
     EmbeddedObject,
+    ExtraMetadata,
     MachinePhase,
-    MachineTemplate,
     Mode,
     NodeTaint,
     ObjectRef,
@@ -297,7 +297,7 @@ FULL_OBJECTS = [
             cluster_name="home",
             bootstrap_spec=EMBEDDED_OBJECT,
             infrastructure_spec=EMBEDDED_OBJECT,
-            machine_template=MachineTemplate(labels={"a": "b"}, annotations={"c": "d"}),
+            machine_template=ExtraMetadata(labels={"a": "b"}, annotations={"c": "d"}),
             priority=7,
             graceful_shutdown_timeout="1m",
             node_drain_timeout="2m",

@@ -74,4 +74,4 @@ class CapiMonitor:
         else:
             (window,) = spec["schedule"]["windows"]
             inside = window["from"] <= f"{now:%H:%M}" < window["to"]
-        return inside and spec["schedule"]["enabled"] and not spec.get("killSwitch")
+        return inside and spec["enabled"] and spec["schedule"]["enabled"] and not spec.get("killSwitch")

@@ -70,7 +70,7 @@ class BackendReconciler:
             reclaim_requested=observed.reclaim_request is not None,
             deleting=machine.deleting,
             kill_switch=machine.spec.kill_switch,
-            enabled=machine.spec.schedule.enabled,
+            enabled=machine.spec.is_enabled,
             in_window=self.open,
             exists=observed.exists,
             terminating=observed.terminating,

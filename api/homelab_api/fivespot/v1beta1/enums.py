@@ -63,6 +63,8 @@ class MachineCondition(ConditionType):
     """The machine is ready. Otherwise, the reason explains why not."""
     NODE_TAINTED = "NodeTainted", Polarity.NOTICE_UNLESS_TRUE
     """The taints in `spec.nodeTaints` are applied to the node."""
+    KATA_IGNORED = "KataIgnored", Polarity.NOTICE_IF_TRUE
+    """`spec.kata` is set and has no effect."""
 
 
 class MachineReason(StrEnum):
@@ -141,6 +143,9 @@ class MachineReason(StrEnum):
     DELETION_STUCK = "DeletionStuck"
     WORKLOAD_CLUSTER = "WorkloadCluster"
     """The Machine's node is in another cluster, so the operator does not drain or taint it."""
+
+    # KataIgnored condition
+    NOT_SUPPORTED = "NotSupported"
 
     # NodeTainted condition
     APPLIED = "Applied"

@@ -47,6 +47,8 @@ ANNOTATION_OUTSIDE_WINDOW: Final = f"{GROUP}/outside-window"
 """`true` on a manual claim: requests the machine even though no schedule window is open."""
 ANNOTATION_RECLAIM_DISABLED: Final = f"{GROUP}/reclaim-disabled"
 """On a ScheduledMachine: the reclaim that disabled it. If `enabled` is true as well, it was enabled again since."""
+ANNOTATION_RECLAIM_FIELD: Final = f"{GROUP}/reclaim-disabled-field"
+"""On a ScheduledMachine: the field that the reclaim set to false. Empty if a user had already set it to false."""
 ANNOTATION_RETURN_NOW: Final = f"{GROUP}/return-now"
 """On a Cluster API ScheduledMachine: returns the reclaimed machine without delay. Removed once it is used."""
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
@@ -153,7 +155,7 @@ class Schedule(KubeModel):
         return f'{self.kind} "{self.name}"' if self.is_reference else ""
 
 
-class MachineTemplate(KubeModel):
+class ExtraMetadata(KubeModel):
     """Additional metadata for an object that is created for the machine."""
 
     labels: Annotated[dict[str, str], Bounds(max_properties=MAX_ENTRIES)] = Field(default_factory=dict)
@@ -164,7 +166,7 @@ class MachineTemplate(KubeModel):
     """Annotations to add to the object."""
 
 
-class EmbeddedMetadata(MachineTemplate):
+class EmbeddedMetadata(ExtraMetadata):
     """Additional metadata for a Cluster API provider object."""
 
     # These two fields exist so that they are rejected with an explanation instead of being silently dropped.
@@ -232,9 +234,9 @@ _SLOT_OR_CLUSTER: Final = CelRule(
 )
 _SLOT_EXCLUDES_CLUSTER_API: Final = CelRule(
     "!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || "
-    "has(self.machineTemplate) || has(self.nodeTaints))",
-    "clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are only for Cluster API: remove "
-    "them, or remove slotRef",
+    "has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))",
+    "clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints are only for Cluster "
+    "API: remove them, or remove slotRef",
     reason="FieldValueForbidden",
 )
 _SLOT_IS_IMMUTABLE: Final = CelRule(
@@ -250,7 +252,10 @@ class ScheduledMachineSpec(Spec):
     rules: ClassVar[tuple[CelRule, ...]] = (_SLOT_OR_CLUSTER, _SLOT_EXCLUDES_CLUSTER_API, _SLOT_IS_IMMUTABLE)
 
     enabled: bool = True
-    """If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule."""
+    """If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.
+
+    Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.
+    """
     schedule: Schedule
     """When the machine is in the cluster."""
     slot_ref: SlotRef | None = None
@@ -265,7 +270,7 @@ class ScheduledMachineSpec(Spec):
     """The Cluster API bootstrap config to create for the machine."""
     infrastructure_spec: EmbeddedObject | None = None
     """The Cluster API infrastructure object to create for the machine."""
-    machine_template: Annotated[MachineTemplate | None, Nullable()] = None
+    machine_template: Annotated[ExtraMetadata | None, Nullable()] = None
     """Labels and annotations for the Cluster API Machine."""
     version: Annotated[str | None, Bounds(min_length=1, max_length=256)] = None
     """Cluster API only. Kubernetes version of new Machines, such as `v1.34.1`. Defaults to the cluster's version."""

@@ -22,7 +22,7 @@ from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.auto_return import (
     capi_return_time,
-    is_manually_reclaimed,
+    needs_explicit_return,
     return_delayed_condition,
     with_return_count_reset,
     with_return_counted,
@@ -31,7 +31,7 @@ from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.base import BackendResult, ObservedMachine
 from homelab_autoscaler.schedule.backend.capi.create import CreationBackoff, MachineCreator
 from homelab_autoscaler.schedule.backend.capi.delete import CapiNodeDrainer, MachineDeleter, is_abandoned
-from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery
+from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, server_version
 from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, CapiObjectFinder, CapiObjects, adopt_objects
 from homelab_autoscaler.schedule.backend.capi.node import (
     NodeSyncer,
@@ -103,7 +103,9 @@ class CapiBackend:
         self.discovery = KindDiscovery(client, clock)
         self._backoff = CreationBackoff()
         self._finder = CapiObjectFinder(self.discovery, get_node)
-        self._creator = MachineCreator(client, self.discovery, self._backoff, drain_timeout)
+        self._creator = MachineCreator(
+            client, self.discovery, self._backoff, drain_timeout, lambda _: server_version(client, clock)
+        )
         self._deleter = MachineDeleter(client, CapiNodeDrainer(node_writer, evictor), node_writer.protection_reason)
         self._node_syncer = NodeSyncer(node_writer)
         self._disabler = disabler
@@ -143,8 +145,7 @@ class CapiBackend:
             exists=bool(objects.owned),
             terminating=_is_terminating(scheduled_machine, objects),
             may_run_pods=has_node and not is_empty,
-            # A reclaim is manual if a user requested it, not the agent. Enabling the schedule does not end it.
-            reclaimed=is_manually_reclaimed(scheduled_machine),
+            reclaimed=needs_explicit_return(scheduled_machine),
             reclaim_request=self._reclaimer.pending_request(scheduled_machine, objects.node),
             requested_at=capi_machine.metadata.creation_timestamp if capi_machine is not None else None,
             refs=status_refs(scheduled_machine, objects),

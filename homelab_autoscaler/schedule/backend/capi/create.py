@@ -35,6 +35,7 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
     part_manifest,
     split_api_version,
 )
+from homelab_autoscaler.schedule.backend.capi.version import machine_version
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -69,10 +70,12 @@ class CreationPlan:
     Attributes:
         kinds: The model class of each part.
         refs: The reference to each part, for the ScheduledMachine's status. Only existing objects have a UID.
+        cluster: The Cluster that the new Machine joins, or None if it was not read.
     """
 
     kinds: Mapping[MachinePart, type[Unstructured]]
     refs: Mapping[MachinePart, ObjectRef]
+    cluster: Unstructured | None = None
 
     def is_recorded(self, scheduled_machine: ScheduledMachine) -> bool:
         """Return whether the status lists all parts. A reference stored before the object had a UID also counts."""
@@ -116,21 +119,23 @@ def plan_creation(discovery: KindDiscovery, scheduled_machine: ScheduledMachine,
     """
     kinds: dict[MachinePart, type[Unstructured]] = {}
     refs: dict[MachinePart, ObjectRef] = {}
+    cluster = None
     for part in MachinePart:
         existing = objects.part(part)
         if existing is not None:
             kinds[part], refs[part] = type(existing), object_ref(existing)
             continue
         if part is MachinePart.MACHINE:
-            kinds[part] = _machine_kind(discovery, scheduled_machine)
+            kinds[part] = _machine_kind(discovery)
+            cluster = _joinable_cluster(discovery, scheduled_machine, kinds[part].resource.version)
         else:
             kinds[part] = _part_kind(discovery, scheduled_machine, part)
         resource = kinds[part].resource
         refs[part] = ObjectRef(api_version=resource.api_version, kind=resource.kind, name=scheduled_machine.name)
-    return CreationPlan(kinds, refs)
+    return CreationPlan(kinds, refs, cluster)
 
 
-def _machine_kind(discovery: KindDiscovery, scheduled_machine: ScheduledMachine) -> type[Unstructured]:
+def _machine_kind(discovery: KindDiscovery) -> type[Unstructured]:
     kind = discovery.machine_kind()
     if kind is None:
         text = (
@@ -138,14 +143,13 @@ def _machine_kind(discovery: KindDiscovery, scheduled_machine: ScheduledMachine)
             f"{', '.join(MACHINE_VERSIONS)}. Install Cluster API, for example with `clusterctl init`"
         )
         raise CreationBlockedError(MachineReason.BACKEND_NOT_INSTALLED, text)
-    problem = _cluster_problem(discovery, scheduled_machine, kind.resource.version)
-    if problem:
-        raise CreationBlockedError(MachineReason.MACHINE_CREATION_FAILED, problem)
     return kind
 
 
-def _cluster_problem(discovery: KindDiscovery, scheduled_machine: ScheduledMachine, version: str) -> str:
-    """Return why no Machine can be added to the Cluster, or "" if one can.
+def _joinable_cluster(
+    discovery: KindDiscovery, scheduled_machine: ScheduledMachine, version: str
+) -> Unstructured | None:
+    """Return the Cluster, or None if it cannot be read. Raise CreationBlockedError if it is missing or being deleted.
 
     Cluster API cannot delete a Machine whose Cluster is gone, and cannot finish deleting a Cluster while new Machines
     keep appearing.
@@ -153,17 +157,21 @@ def _cluster_problem(discovery: KindDiscovery, scheduled_machine: ScheduledMachi
     name = scheduled_machine.spec.cluster_name or ""
     kind = discovery.find(CORE_GROUP, "Cluster", version)
     if kind is None:
-        return ""  # The Cluster kind is not served, so the Cluster cannot be checked.
+        return None  # The Cluster kind is not served, so the Cluster cannot be checked.
     try:
         cluster = discovery.get_object(kind, name, scheduled_machine.namespace)
     except ForbiddenError:
-        return ""  # The RBAC roles of older operator versions do not allow reading Clusters, so skip the check.
+        return None  # The RBAC roles of older operator versions do not allow reading Clusters, so skip the check.
     if cluster is None:
-        return (
+        text = (
             f'spec.clusterName: Cluster "{name}" does not exist in namespace "{scheduled_machine.namespace}". Create '
             "it, or correct the name"
         )
-    return f'Cluster "{name}" is being deleted, so no Machine can be added to it' if cluster.deleting else ""
+        raise CreationBlockedError(MachineReason.MACHINE_CREATION_FAILED, text)
+    if cluster.deleting:
+        text = f'Cluster "{name}" is being deleted, so no Machine can be added to it'
+        raise CreationBlockedError(MachineReason.MACHINE_CREATION_FAILED, text)
+    return cluster
 
 
 def _part_kind(discovery: KindDiscovery, scheduled_machine: ScheduledMachine, part: MachinePart) -> type[Unstructured]:
@@ -244,6 +252,7 @@ class MachineCreator:
 
     Args:
         drain_timeout: Returns the drain timeout of a ScheduledMachine.
+        server_version: Returns the version of the API server that a ScheduledMachine's node joins.
     """
 
     def __init__(
@@ -252,11 +261,13 @@ class MachineCreator:
         discovery: KindDiscovery,
         backoff: CreationBackoff,
         drain_timeout: Callable[[ScheduledMachine], timedelta],
+        server_version: Callable[[ScheduledMachine], str],
     ) -> None:
         self._client = client
         self._discovery = discovery
         self._backoff = backoff
         self._drain_timeout = drain_timeout
+        self._server_version = server_version
 
     def create(
         self, scheduled_machine: ScheduledMachine, objects: CapiObjects, refs: MachineRefs, now: datetime
@@ -301,11 +312,9 @@ class MachineCreator:
         for part in MachinePart:
             if objects.part(part) is not None:
                 continue
-            kind = plan.kinds[part]
+            kind, manifest = plan.kinds[part], self._manifest(scheduled_machine, part, plan)
             try:
-                created = self._client.create_json(
-                    kind, self._manifest(scheduled_machine, part, plan), scheduled_machine.namespace
-                )
+                created = self._client.create_json(kind, manifest, scheduled_machine.namespace)
             except AlreadyExistsError:
                 # Either another client or an earlier attempt created it. The next reconcile checks who owns it.
                 return BackendResult(done=False, refs=updated_plan.apply_to(refs))
@@ -335,6 +344,8 @@ class MachineCreator:
             scheduled_machine.namespace,
             DeletionTimeouts(self._drain_timeout(scheduled_machine)),
         )
+        if version := machine_version(self._discovery, scheduled_machine, plan.cluster, self._server_version):
+            spec["version"] = version
         return machine_manifest(scheduled_machine, {"clusterName": scheduled_machine.spec.cluster_name, **spec})
 
     def _name_conflict(

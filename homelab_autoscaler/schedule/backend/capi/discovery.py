@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 CORE_GROUP: Final = "cluster.x-k8s.io"
 """API group of the Machine and Cluster kinds."""
+CONTROL_PLANE_GROUP: Final = "controlplane.cluster.x-k8s.io"
+"""API group of the control plane objects whose version the operator reads."""
 MACHINE_VERSIONS: Final = ("v1beta2", "v1beta1")
 """Supported versions of Machine, in order of preference."""
 BOOTSTRAP_GROUPS: Final = frozenset({"bootstrap.cluster.x-k8s.io", "k0smotron.io"})
@@ -134,10 +136,10 @@ class KindDiscovery:
         return [resource for resource in fresh.resources if resource.kind == kind]
 
     def _fetch_group(self, group: str) -> list[ResourceInfo]:
-        document = self._get_document(f"/apis/{group}")
+        document = _get_document(self._client, self._clock, f"/apis/{group}")
         resources = []
         for version in [entry["version"] for entry in document.get("versions") or []]:
-            listed = self._get_document(f"/apis/{group}/{version}").get("resources") or []
+            listed = _get_document(self._client, self._clock, f"/apis/{group}/{version}").get("resources") or []
             resources += [
                 ResourceInfo(group, version, entry["kind"], entry["name"], namespaced=entry["namespaced"])
                 for entry in listed
@@ -145,12 +147,22 @@ class KindDiscovery:
             ]
         return resources
 
-    def _get_document(self, path: str) -> JsonObject:
-        """Get a discovery document. Return {} if it does not exist."""
-        reply = self._client.transport.request("GET", path)
-        if reply.status == HTTPStatus.NOT_FOUND:
-            return {}
-        if reply.status >= HTTPStatus.BAD_REQUEST:
-            raise from_reply(reply.status, reply.body, reply.headers, self._clock.now())
-        document: JsonObject = orjson.loads(reply.body)
-        return document
+
+def server_version(client: Client, clock: Clock) -> str:
+    """Return the version that an API server reports, such as `v1.34.1`, or "" if it reports none.
+
+    Raises:
+        ApiError: The request failed.
+    """
+    return str(_get_document(client, clock, "/version").get("gitVersion") or "")
+
+
+def _get_document(client: Client, clock: Clock, path: str) -> JsonObject:
+    """Get a discovery document. Return {} if it does not exist."""
+    reply = client.transport.request("GET", path)
+    if reply.status == HTTPStatus.NOT_FOUND:
+        return {}
+    if reply.status >= HTTPStatus.BAD_REQUEST:
+        raise from_reply(reply.status, reply.body, reply.headers, clock.now())
+    document: JsonObject = orjson.loads(reply.body)
+    return document

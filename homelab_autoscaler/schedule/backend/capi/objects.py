@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Container
 
     from homelab_api.core import CoreNode
-    from homelab_api.fivespot.v1beta1 import EmbeddedObject, ScheduledMachine
+    from homelab_api.fivespot.v1beta1 import EmbeddedObject, ExtraMetadata, ScheduledMachine
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
 
@@ -47,7 +47,7 @@ class MachinePart(StrEnum):
 
 def part_manifest(scheduled_machine: ScheduledMachine, template: EmbeddedObject) -> JsonObject:
     """Return the manifest of a bootstrap or infrastructure object. Cluster API makes the Machine its owner."""
-    return {"metadata": _common_metadata(scheduled_machine), "spec": template.spec}
+    return {"metadata": _metadata(scheduled_machine, template.metadata), "spec": template.spec}
 
 
 def machine_manifest(scheduled_machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
@@ -56,14 +56,7 @@ def machine_manifest(scheduled_machine: ScheduledMachine, spec: JsonObject) -> J
     It has no owner reference, for the reason given in `owners_without_schedule`. The ScheduledMachine's finalizer
     ensures that the Machine is deleted instead.
     """
-    template = scheduled_machine.spec.machine_template
-    common = _common_metadata(scheduled_machine)
-    metadata = {
-        **common,
-        "labels": {**(template.labels if template else {}), **common["labels"]},
-        "annotations": {**(template.annotations if template else {}), **common["annotations"]},
-    }
-    return {"metadata": metadata, "spec": spec}
+    return {"metadata": _metadata(scheduled_machine, scheduled_machine.spec.machine_template), "spec": spec}
 
 
 def belongs_to(obj: KubeObject, scheduled_machine: ScheduledMachine, capi_machine_uid: str | None = None) -> bool:
@@ -126,8 +119,10 @@ def is_allowed_group(ref: ObjectRef | EmbeddedObject | None, groups: Container[s
     return ref is not None and split_api_version(ref.api_version)[0] in groups
 
 
-def _common_metadata(scheduled_machine: ScheduledMachine) -> JsonObject:
+def _metadata(scheduled_machine: ScheduledMachine, extra: ExtraMetadata | None) -> JsonObject:
+    """Return the metadata of a new part. The operator's own keys override those in `extra`."""
     labels = {
+        **(extra.labels if extra else {}),
         LABEL_SCHEDULED_MACHINE: label_value(scheduled_machine.name, scheduled_machine.uid),
         LABEL_CLUSTER: scheduled_machine.spec.cluster_name or "",
         LABEL_MANAGED_BY: names.FIELD_MANAGER,
@@ -136,7 +131,7 @@ def _common_metadata(scheduled_machine: ScheduledMachine) -> JsonObject:
         "name": scheduled_machine.name,
         "namespace": scheduled_machine.namespace,
         "labels": labels,
-        **uid_metadata(scheduled_machine),
+        "annotations": {**(extra.annotations if extra else {}), ANNOTATION_MACHINE_UID: scheduled_machine.uid},
     }
 
 
@@ -175,7 +170,7 @@ class DeletionTimeouts:
             return {
                 name: text for name, text in desired.items() if not _is_same_duration(capi_machine.spec.get(name), text)
             }
-        current = _as_dict(capi_machine.spec.get("deletion"))
+        current = as_dict(capi_machine.spec.get("deletion"))
         already_set = all(current.get(name) == seconds for name, seconds in desired["deletion"].items())
         return {} if already_set else desired
 
@@ -183,7 +178,7 @@ class DeletionTimeouts:
 def machine_spec(
     version: str, bootstrap: ObjectRef, infrastructure: ObjectRef, namespace: str, timeouts: DeletionTimeouts
 ) -> JsonObject:
-    """Return the spec of a new Machine, except for `clusterName`."""
+    """Return the spec of a new Machine, except for `clusterName` and `version`."""
 
     def spec_reference(reference: ObjectRef) -> JsonObject:
         if version == _V1BETA1:
@@ -207,20 +202,21 @@ class GroupKindVersion(NamedTuple):
     version: str
 
 
+def parse_reference(reference: JsonObject) -> GroupKindVersion:
+    """Return the type that a reference in a Machine or Cluster names."""
+    group, version = split_api_version(str(reference.get("apiVersion") or ""))
+    return GroupKindVersion(str(reference.get("apiGroup") or group), str(reference.get("kind") or ""), version)
+
+
 def referenced_kinds(capi_machine: Unstructured) -> tuple[GroupKindVersion, GroupKindVersion]:
     """Return the types of the Machine's bootstrap and infrastructure references, in that order."""
-
-    def parse(reference: JsonObject) -> GroupKindVersion:
-        group, version = split_api_version(str(reference.get("apiVersion") or ""))
-        return GroupKindVersion(str(reference.get("apiGroup") or group), str(reference.get("kind") or ""), version)
-
-    bootstrap = _as_dict(_as_dict(capi_machine.spec.get("bootstrap")).get("configRef"))
-    return parse(bootstrap), parse(_as_dict(capi_machine.spec.get("infrastructureRef")))
+    bootstrap = as_dict(as_dict(capi_machine.spec.get("bootstrap")).get("configRef"))
+    return parse_reference(bootstrap), parse_reference(as_dict(capi_machine.spec.get("infrastructureRef")))
 
 
 def machine_node_name(capi_machine: Unstructured) -> str:
     """Return the name of the Machine's node, or "" if it has none yet."""
-    return str(_as_dict(capi_machine.status.get("nodeRef")).get("name") or "")
+    return str(as_dict(capi_machine.status.get("nodeRef")).get("name") or "")
 
 
 def machine_provider_id(capi_machine: Unstructured) -> str:
@@ -230,7 +226,7 @@ def machine_provider_id(capi_machine: Unstructured) -> str:
 
 def is_node_of_machine(capi_machine: Unstructured, node: CoreNode) -> bool:
     """Return whether the node belongs to the Machine. Names can repeat across clusters, so compare IDs."""
-    uid = _as_dict(capi_machine.status.get("nodeRef")).get("uid")
+    uid = as_dict(capi_machine.status.get("nodeRef")).get("uid")
     if uid and uid == node.uid:
         return True
     provider_id = machine_provider_id(capi_machine)
@@ -241,7 +237,7 @@ def status_summary(obj: Unstructured) -> str:
     """Return the phase and the most relevant status message of a Cluster API object, or "" if it has neither."""
     status = obj.status
     # v1beta2 moved `failureMessage` to `status.deprecated.v1beta1`.
-    deprecated = _as_dict(_as_dict(status.get("deprecated")).get(_V1BETA1))
+    deprecated = as_dict(as_dict(status.get("deprecated")).get(_V1BETA1))
     conditions = {str(entry.get("type")): entry for entry in status.get("conditions") or [] if isinstance(entry, dict)}
     texts = [
         status.get("failureMessage") or deprecated.get("failureMessage"),
@@ -265,6 +261,6 @@ def _is_same_duration(current: object, desired: str) -> bool:
         return False
 
 
-def _as_dict(value: Any) -> JsonObject:
+def as_dict(value: Any) -> JsonObject:
     """Return the value if it is a dict, otherwise {}. Objects written by other controllers can have any shape."""
     return value if isinstance(value, dict) else {}

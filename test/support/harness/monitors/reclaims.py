@@ -181,4 +181,5 @@ def _needs_explicit_return(reclaim: JsonObject, state: ReplayState) -> bool:
 
 
 def _is_enabled(schedule: JsonObject) -> bool:
-    return bool((schedule["spec"].get("schedule") or {}).get("enabled", True))
+    spec = schedule["spec"]
+    return bool(spec.get("enabled", True) and (spec.get("schedule") or {}).get("enabled", True))
