@@ -223,7 +223,7 @@ chosen-server: $(TEST_ENV)
 
 .PHONY: test-kinds
 test-kinds: chosen-server ## Install the CRDs on the oldest supported kube-apiserver (needs micromamba)
-	@$(ON_CHOSEN) test/integration/api/test_upstream_homelab.py \
+	@$(ON_CHOSEN) test/integration/api/test_upstream_homelab.py test/integration/api/test_upstream_five_spot.py \
 		test/integration/api/test_crd_round_trip.py test/integration/kubernetes/test_fixtures.py
 
 IMAGE_ARCHIVE := dist/image.tar

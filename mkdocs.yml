@@ -92,6 +92,7 @@ nav:
           - guides/pools-chart.md
           - guides/kustomize.md
           - guides/migrate-to-helm.md
+          - guides/migrate-from-5-spot.md
           - guides/image.md
           - guides/maintenance.md
           - guides/upgrade.md

@@ -107,12 +107,13 @@ spec:
       [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata)
       && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'',
       ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) &&
-      variables.new.spec.all(key, key in [''schedule''] || key in variables.old.spec && variables.old.spec[key]
-      == variables.new.spec[key]) && variables.old.spec.all(key, key in [''schedule''] || key in variables.new.spec)
+      variables.new.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.old.spec && variables.old.spec[key]
+      == variables.new.spec[key]) && variables.old.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.new.spec)
       && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key]
       == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in
-      variables.new.spec.schedule))'
-    message: the operator can change only schedule.enabled in the spec of a ScheduledMachine
+      variables.new.spec.schedule) && (variables.old.spec.enabled || !variables.new.spec.enabled) && (variables.old.spec.schedule.enabled
+      || !variables.new.spec.schedule.enabled))'
+    message: in the spec of a ScheduledMachine, the operator can only set enabled and schedule.enabled to false
     reason: Forbidden
   - expression: '!(request.resource.resource in [''events'']) || ([variables.old, variables.new].all(event, event
       == null || has(event.reportingComponent) && event.reportingComponent == ''homelab-autoscaler''))'
@@ -614,17 +615,6 @@ spec:
       resources:
       - '*/*'
       scope: '*'
-    - apiGroups:
-      - spotschedules.5spot.finos.org
-      apiVersions:
-      - '*'
-      operations:
-      - CREATE
-      - UPDATE
-      - DELETE
-      resources:
-      - '*/*'
-      scope: '*'
   matchConditions:
   - name: is-dry-run
     expression: 'false'
@@ -800,7 +790,7 @@ spec:
       'etcd.k3s.cattle.io/node-name', 'etcd.rke2.cattle.io/node-name', 'node-role.kubernetes.io/controller', 'node.kubernetes.io/microk8s-controlplane']
       || (key + '=' + variables.labels[key]) in ['k8sd.io/role=control-plane', 'kubernetes.io/role=master', 'node.k0sproject.io/role=control-plane',
       'node.kubernetes.io/controller=true'] || key.matches('^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$')
-      && !key.matches('^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*)$'))
+      && !key.matches('^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*|5spot[.]finos[.]org/target-cluster)$'))
       && !(key in variables.labelsBefore && variables.labelsBefore[key] == variables.labels[key]))
   - name: nodeTaints
     expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.nodeTaints) ? dyn(object).spec.nodeTaints
@@ -1202,8 +1192,10 @@ spec:
       && (!has(object.spec.infrastructureSpec) || object.spec.infrastructureSpec == oldObject.spec.infrastructureSpec))
       && (oldObject == null ? !has(object.spec.machineTemplate) : has(object.spec.machineTemplate) == has(oldObject.spec.machineTemplate)
       && (!has(object.spec.machineTemplate) || object.spec.machineTemplate == oldObject.spec.machineTemplate)) &&
-      (oldObject == null ? !has(object.spec.nodeTaints) : has(object.spec.nodeTaints) == has(oldObject.spec.nodeTaints)
-      && (!has(object.spec.nodeTaints) || object.spec.nodeTaints == oldObject.spec.nodeTaints))'
+      (oldObject == null ? !has(object.spec.version) : has(object.spec.version) == has(oldObject.spec.version) &&
+      (!has(object.spec.version) || object.spec.version == oldObject.spec.version)) && (oldObject == null ? !has(object.spec.nodeTaints)
+      : has(object.spec.nodeTaints) == has(oldObject.spec.nodeTaints) && (!has(object.spec.nodeTaints) || object.spec.nodeTaints
+      == oldObject.spec.nodeTaints))'
   validations:
   - expression: '!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').namespace(request.namespace).name((object
       != null ? object : oldObject).metadata.name).check(''force'').allowed()'
@@ -1272,7 +1264,7 @@ spec:
     expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before)
       || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key,
       (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/''))
-      && !(!(key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/return-now''])))'
+      && !(!(key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/reclaim-disabled-field'', ''5spot.finos.org/return-now''])))'
   - name: ownsSlot
     expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object
       != null ? object : oldObject).spec.slotRef.name).check(''reclaim'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
@@ -1297,8 +1289,8 @@ spec:
     message: you are not allowed to change the owners of a schedule that has spec.killIfCommands. Grant the RBAC
       verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
     reason: Forbidden
-  - expression: object == null || !('5spot.finos.org/reclaim-disabled' in variables.before) || oldObject.spec.schedule.enabled
-      || !object.spec.schedule.enabled || variables.mayReclaim
+  - expression: object == null || !('5spot.finos.org/reclaim-disabled' in variables.before) || (oldObject.spec.enabled
+      || !object.spec.enabled) && (oldObject.spec.schedule.enabled || !object.spec.schedule.enabled) || variables.mayReclaim
     message: you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb
       "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
     reason: Forbidden

@@ -1,6 +1,6 @@
 # Keeps rack-2 on from 9:00 to 18:00 on weekdays and off at all other times, regardless of Cluster Autoscaler.
 #
-# spec.schedule.enabled is not set, so that a GitOps tool does not revert it when you disable the schedule manually.
+# spec.enabled is not set, so that a GitOps tool does not revert it when you disable the schedule manually.
 apiVersion: 5spot.finos.org/v1beta1
 kind: ScheduledMachine
 metadata:

@@ -5,7 +5,7 @@ rule's action and updates the status. It then requeues for the next scheduled ch
 events. A backend carries out the action, either through a slot or through Cluster API. `snapshot.machine` is the
 ScheduledMachine, and `snapshot.observed` is the state of the machine that it controls.
 
-The API is compatible with https://github.com/finos/5-spot. While that project's controller is active in the cluster,
+The API is a superset of https://github.com/finos/5-spot. While that project's controller is active in the cluster,
 this controller runs no actions and reports the conflict. See docs/design/schedules.md.
 """
 

@@ -58,7 +58,7 @@ def _crd_problem(expected: JsonObject, installed: CrdWithSchemas | None) -> str 
     """Return what is wrong with an installed CRD, or None if it has all expected fields."""
     if installed is None:
         return "The CRD is not installed."
-    (version,) = expected["spec"]["versions"]
+    version = next(entry for entry in expected["spec"]["versions"] if entry["storage"])
     installed_schema = next((entry.schema_ for entry in installed.spec.versions if entry.name == version["name"]), None)
     missing = sorted(_field_paths(version["schema"]) - _field_paths(installed_schema or {}))
     if not missing:

@@ -137,8 +137,7 @@ def was_reenabled(machine: ScheduledMachine) -> bool:
 def reenable_command(machine: ScheduledMachine, field: EnabledField) -> str:
     """Return the command that a user can run to resume the schedule after a reclaim has set `field` to false."""
     if (machine.status.reclaim is not None and machine.status.reclaim.by_hand) or _was_schedule_replaced(machine):
-        target = machine.spec.slot_ref.name if machine.spec.slot_ref is not None else f"sm/{machine.name}"
-        return f"homelab-autoscaler return {target} --namespace {machine.namespace}"
+        return f"homelab-autoscaler return sm/{machine.name} --namespace {machine.namespace}"
     patch = json.dumps(enabled_patch([field], enabled=True), separators=(",", ":"))
     return f"kubectl patch -n {machine.namespace} scheduledmachine {machine.name} --type merge -p '{patch}'"
 

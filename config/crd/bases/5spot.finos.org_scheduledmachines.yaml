@@ -40,8 +40,11 @@ spec:
             type: object
             properties:
               enabled:
-                description: If false, the machine is removed gracefully and stays out of the cluster, regardless
+                description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless
                   of the schedule.
+
+
+                  Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.'
                 type: boolean
                 default: true
               schedule:
@@ -443,9 +446,9 @@ spec:
               message: set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec
               reason: FieldValueRequired
             - rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec)
-                || has(self.machineTemplate) || has(self.nodeTaints))'
-              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are only
-                for Cluster API: remove them, or remove slotRef'
+                || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
+              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints
+                are only for Cluster API: remove them, or remove slotRef'
               reason: FieldValueForbidden
             - rule: has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)
               message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
@@ -820,6 +823,10 @@ spec:
       type: boolean
       jsonPath: .spec.enabled
       description: Whether spec.enabled is true.
+    - name: Schedule
+      type: string
+      jsonPath: .spec.schedule.kind
+      description: Kind of the schedule provider.
     - name: Schedule Days
       type: string
       jsonPath: .spec.schedule.daysOfWeek
@@ -840,6 +847,11 @@ spec:
       type: date
       jsonPath: .metadata.creationTimestamp
       description: Time since the object was created.
+    - name: ScheduleEnabled
+      type: boolean
+      jsonPath: .spec.schedule.enabled
+      description: False after a reclaim of an inline schedule.
+      priority: 1
   - name: v1alpha1
     served: true
     storage: false
@@ -861,8 +873,11 @@ spec:
             type: object
             properties:
               enabled:
-                description: If false, the machine is removed gracefully and stays out of the cluster, regardless
+                description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless
                   of the schedule.
+
+
+                  Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.'
                 type: boolean
                 default: true
               schedule:
@@ -1264,9 +1279,9 @@ spec:
               message: set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec
               reason: FieldValueRequired
             - rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec)
-                || has(self.machineTemplate) || has(self.nodeTaints))'
-              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are only
-                for Cluster API: remove them, or remove slotRef'
+                || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
+              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints
+                are only for Cluster API: remove them, or remove slotRef'
               reason: FieldValueForbidden
             - rule: has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)
               message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
@@ -1641,6 +1656,10 @@ spec:
       type: boolean
       jsonPath: .spec.enabled
       description: Whether spec.enabled is true.
+    - name: Schedule
+      type: string
+      jsonPath: .spec.schedule.kind
+      description: Kind of the schedule provider.
     - name: Schedule Days
       type: string
       jsonPath: .spec.schedule.daysOfWeek
@@ -1661,3 +1680,8 @@ spec:
       type: date
       jsonPath: .metadata.creationTimestamp
       description: Time since the object was created.
+    - name: ScheduleEnabled
+      type: boolean
+      jsonPath: .spec.schedule.enabled
+      description: False after a reclaim of an inline schedule.
+      priority: 1

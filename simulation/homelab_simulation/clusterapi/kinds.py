@@ -57,7 +57,9 @@ class ClusterApiKinds:
 
     def definitions(self) -> list[JsonObject]:
         """Return the CRDs of all four resources."""
-        cluster_spec = _object(paused=_BOOLEAN, controlPlaneRef=_reference(v1beta1=self.is_v1beta1))
+        cluster_spec = _object(
+            paused=_BOOLEAN, controlPlaneRef=_reference(v1beta1=self.is_v1beta1), topology=_object(version=_STRING)
+        )
         return [
             _crd(self.cluster, spec=cluster_spec, status=_object(phase=_STRING)),
             _crd(

@@ -168,15 +168,18 @@ def test_scheduled_machine_columns_show_schedule_and_next_action(api, collection
         "reason": "WindowOpen",
         "message": "closes Thu 18:00",
     }
-    status = {"phase": "Active", "inSchedule": True, "conditions": [condition]}
+    status = {"phase": "Active", "ready": True, "inSchedule": True, "conditions": [condition]}
     api.patch(f"{path}/office/status", {"status": status})
     row = table_rows(api, path)[0]
     assert row.pop("Age")
     assert row == {
         "Name": "office",
         "Phase": "Active",
+        "Ready": True,
         "InSchedule": True,
         "Enabled": True,
+        "Schedule": None,
+        "ScheduleEnabled": True,
         "Schedule Days": '["mon-thu","sat"]',
         "Schedule Hours": '["9-17"]',
         "KillSwitch": False,

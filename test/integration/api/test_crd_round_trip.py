@@ -94,7 +94,12 @@ POD = MinimalPodSpec(
 )
 METADATA = ObjectMeta(name="w1")
 REF = ObjectRef(api_version="cluster.x-k8s.io/v1beta2", kind="Machine", name="m", namespace="lab", uid="u")
-EMBEDDED_OBJECT = EmbeddedObject(api_version="k0smotron.io/v1beta1", kind="Part", spec={"any": [{"thing": 1}]})
+EMBEDDED_OBJECT = EmbeddedObject(
+    api_version="k0smotron.io/v1beta1",
+    kind="Part",
+    metadata={"name": "n", "namespace": "ns", "labels": {"a": "b"}, "annotations": {"c": "d"}},
+    spec={"any": [{"thing": 1}]},
+)
 SCHEDULE = Schedule(
     days_of_week=["mon-fri"],
     hours_of_day=["9-17"],
@@ -103,6 +108,7 @@ SCHEDULE = Schedule(
     timezone="Europe/Berlin",
     enabled=True,
 )
+REFERENCE = Schedule(api_version="spotschedules.5spot.finos.org/v1alpha1", kind="TimeBasedSpotSchedule", name="days")
 
 CLAIM_ENERGY = {"onSeconds": 60, "joules": 3600, "source": "measured"}
 ENERGY_COUNTERS = {"onSeconds": 60, "measuredJoules": 3600, "savedJoules": 5}
@@ -298,6 +304,9 @@ FULL_OBJECTS = [
             bootstrap_spec=EMBEDDED_OBJECT,
             infrastructure_spec=EMBEDDED_OBJECT,
             machine_template=ExtraMetadata(labels={"a": "b"}, annotations={"c": "d"}),
+            version="v1.34.1",
+            kata={"kind": "Secret", "name": "kata"},
+            kubeconfig_secret_ref={"name": "home"},
             priority=7,
             graceful_shutdown_timeout="1m",
             node_drain_timeout="2m",
@@ -308,7 +317,17 @@ FULL_OBJECTS = [
         status=ScheduledMachineStatus(
             phase=MachinePhase.SHUTTING_DOWN,
             message="why",
+            ready=True,
+            workload_cluster={"secretName": "home-kubeconfig", "serverHash": "ab12"},
             in_schedule=True,
+            spot_schedule={
+                "resolved": True,
+                "active": True,
+                "reason": "Resolved",
+                "message": "m",
+                "providerGeneration": 2,
+                "lastTransitionTime": TIMESTAMP,
+            },
             next_activation=TIMESTAMP,
             next_cleanup=TIMESTAMP,
             last_scheduled_time=TIMESTAMP,
@@ -336,11 +355,15 @@ FULL_OBJECTS = [
             observed_generation=2,
         ),
     ),
-    ScheduledMachine(metadata=METADATA, spec=ScheduledMachineSpec(schedule=SCHEDULE, slot_ref=SlotRef(name="w1"))),
+    ScheduledMachine(metadata=METADATA, spec=ScheduledMachineSpec(schedule=REFERENCE, slot_ref=SlotRef(name="w1"))),
 ]
 IDS = [f"{type(entry).__name__}{number}" for number, entry in enumerate(FULL_OBJECTS)]
-SLOT_BACKEND_FIELDS = {".spec.slotRef", ".spec.slotRef.name"}
-"""Fields that only the slot-backed ScheduledMachine sets. They exclude the Cluster API fields."""
+LAST_EXAMPLE_FIELDS = {
+    ".spec.slotRef",
+    ".spec.slotRef.name",
+    *(f".spec.schedule.{name}" for name in ("apiVersion", "kind", "name")),
+}
+"""Fields that only the last ScheduledMachine sets. They exclude the Cluster API fields and inline windows."""
 
 
 def field_paths(schema, path=""):
@@ -362,7 +385,7 @@ def has_value(value, names):
 @pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL_OBJECTS[:-1], ids=IDS[:-1])
 def test_example_sets_every_schema_field(full):
-    """Every field has a value, so the round trip below covers it. The last example only adds `slotRef`."""
+    """Every field has a value, so the round trip below covers it. The last example only adds a few fields."""
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
     schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     body = full.to_json()
@@ -370,7 +393,7 @@ def test_example_sets_every_schema_field(full):
         for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith(".spec.power"):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
-            assert path in SLOT_BACKEND_FIELDS or has_value(body, path.strip(".").split(".")), path
+            assert path in LAST_EXAMPLE_FIELDS or has_value(body, path.strip(".").split(".")), path
 
 
 @pytest.mark.requirement("CLAIM-230")

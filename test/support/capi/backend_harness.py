@@ -64,7 +64,7 @@ def build_backend(client, clock, node):
     )
 
 
-def scheduled_machine_body(name, version, chassis=None, **spec):
+def scheduled_machine_body(name, version, /, chassis=None, **spec):
     """Return a ScheduledMachine without a grace period that uses this Cluster API version."""
     bootstrap = {"apiVersion": f"bootstrap.cluster.x-k8s.io/{version}", "kind": "SimulatedBootstrap", "spec": {}}
     infrastructure = {

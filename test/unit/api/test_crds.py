@@ -24,7 +24,13 @@ CONDITIONS = {
 }
 NULLABLE_FIELDS = {
     f"ScheduledMachine.{path}"
-    for path in ("spec.machineTemplate", "spec.nodeTaints[].value", "status.appliedNodeTaints[].value")
+    for path in (
+        "spec.machineTemplate",
+        "spec.kata",
+        "spec.kubeconfigSecretRef",
+        "spec.nodeTaints[].value",
+        "status.appliedNodeTaints[].value",
+    )
 }
 """Fields that are nullable for compatibility with finos/5-spot. See test_five_spot_schema.py."""
 
@@ -180,7 +186,11 @@ def test_every_cel_rule_has_single_line_message():
         ("Group", "Slots On Off Target Health Frozen LastScale Last-Action Age", ""),
         ("NodeReclaim", "Phase Source Reason Age", ""),
         ("TimeBasedSpotSchedule", "Active Enabled Timezone NextTransition Age", ""),
-        ("ScheduledMachine", "Phase InSchedule Enabled Schedule_Days Schedule_Hours KillSwitch Next Age", ""),
+        (
+            "ScheduledMachine",
+            "Phase Ready InSchedule Enabled Schedule Schedule_Days Schedule_Hours KillSwitch Next Age",
+            "ScheduleEnabled",
+        ),
     ],
 )
 def test_printer_columns_match_expected_names(kind, columns, wide):

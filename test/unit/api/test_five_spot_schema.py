@@ -12,9 +12,25 @@ TEXT = {"type": "string", "maxLength": 1024}
 LIST = {"type": "array", "maxItems": 256}
 OBJECT = {"type": "object", "maxProperties": 256}
 EMBEDDED = {"type": "object", "required": {"apiVersion", "kind", "spec"}}
+NAME = {"type": "string", "minLength": 1, "maxLength": 253}
+EMBEDDED_FIELDS = {
+    "": EMBEDDED,
+    ".apiVersion": TEXT,
+    ".kind": TEXT,
+    ".metadata": OBJECT,
+    ".metadata.labels": OBJECT,
+    ".metadata.labels[*]": TEXT,
+    ".metadata.annotations": OBJECT,
+    ".metadata.annotations[*]": TEXT | {"maxLength": 256 * 1024},
+    ".spec": {"type": "object", "anything": True},
+}
 ACCEPTED = {
     "": {"type": "object", "required": {"schedule", "clusterName", "bootstrapSpec", "infrastructureSpec"}},
+    "enabled": {"type": "boolean"},
     "schedule": OBJECT,
+    "schedule.apiVersion": NAME,
+    "schedule.kind": NAME | {"maxLength": 63},
+    "schedule.name": NAME,
     "schedule.daysOfWeek": LIST,
     "schedule.daysOfWeek[]": TEXT,
     "schedule.hoursOfDay": LIST,
@@ -22,14 +38,17 @@ ACCEPTED = {
     "schedule.timezone": {"type": "string", "maxLength": 64, "pattern": "^[A-Za-z][A-Za-z0-9_+\\-/]*$"},
     "schedule.enabled": {"type": "boolean"},
     "clusterName": {"type": "string", "minLength": 1, "maxLength": 63, "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]*$"},
-    "bootstrapSpec": EMBEDDED,
-    "bootstrapSpec.apiVersion": TEXT,
-    "bootstrapSpec.kind": TEXT,
-    "bootstrapSpec.spec": {"type": "object", "anything": True},
-    "infrastructureSpec": EMBEDDED,
-    "infrastructureSpec.apiVersion": TEXT,
-    "infrastructureSpec.kind": TEXT,
-    "infrastructureSpec.spec": {"type": "object", "anything": True},
+    **{f"bootstrapSpec{path}": schema for path, schema in EMBEDDED_FIELDS.items()},
+    **{f"infrastructureSpec{path}": schema for path, schema in EMBEDDED_FIELDS.items()},
+    "kubeconfigSecretRef": {"type": "object", "nullable": True, "required": {"name"}},
+    "kubeconfigSecretRef.name": NAME,
+    "kubeconfigSecretRef.key": NAME,
+    "kata": {"type": "object", "nullable": True, "required": {"kind", "name"}},
+    "kata.kind": TEXT | {"enum": {"ConfigMap", "Secret"}},
+    "kata.name": NAME,
+    "kata.namespace": NAME | {"maxLength": 63},
+    "kata.key": NAME,
+    "kata.restartService": NAME | {"maxLength": 255},
     "machineTemplate": {"type": "object", "nullable": True},
     "machineTemplate.labels": OBJECT,
     "machineTemplate.labels[*]": TEXT,
@@ -48,6 +67,11 @@ ACCEPTED = {
     "nodeTaints[].effect": {"type": "string", "enum": {"NoSchedule", "PreferNoSchedule", "NoExecute"}},
 }
 DEFAULTS = {
+    "enabled": True,
+    "kubeconfigSecretRef.key": "value",
+    "kata.namespace": "5spot-system",
+    "kata.key": "kata-containers.toml",
+    "kata.restartService": "k0sworker.service",
     "schedule.timezone": "UTC",
     "schedule.enabled": True,
     "priority": 50,
@@ -55,6 +79,9 @@ DEFAULTS = {
     "nodeDrainTimeout": "5m",
     "killSwitch": False,
 }
+RULE_COUNTS = {"": 3, "schedule": 2} | dict.fromkeys(
+    ("schedule.apiVersion", "schedule.kind", "schedule.name", "kubeconfigSecretRef.name"), 1
+)
 NON_VALIDATING_KEYWORDS = {"description", "properties", "items", "additionalProperties", "default", "format"}
 """Keywords that never reject a value. `format` is used only for integers here."""
 
@@ -109,9 +136,8 @@ def stricter_keywords(ours, theirs):
 @pytest.mark.parametrize("path", ACCEPTED)
 def test_field_is_not_stricter_than_upstream(path):
     ours = dict(OUR_SCHEMAS[path])
-    if path == "":
-        # test_crd_admission checks that a spec without slotRef passes these three rules.
-        assert len(ours.pop("x-kubernetes-validations")) == 3
+    # test_upstream_five_spot.py checks that upstream's specs pass these rules.
+    assert len(ours.pop("x-kubernetes-validations", ())) == RULE_COUNTS.get(path, 0)
     assert list(stricter_keywords(ours, ACCEPTED[path])) == []
 
 

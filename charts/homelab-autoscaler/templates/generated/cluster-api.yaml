@@ -47,6 +47,12 @@ rules:
     verbs:
       - get
   - apiGroups:
+      - controlplane.cluster.x-k8s.io
+    resources:
+      - '*'
+    verbs:
+      - get
+  - apiGroups:
       - cluster.x-k8s.io
     resources:
       - machines
@@ -163,17 +169,6 @@ spec:
         scope: '*'
       - apiGroups:
           - k0smotron.io
-        apiVersions:
-          - '*'
-        operations:
-          - CREATE
-          - UPDATE
-          - DELETE
-        resources:
-          - '*/*'
-        scope: '*'
-      - apiGroups:
-          - spotschedules.5spot.finos.org
         apiVersions:
           - '*'
         operations:

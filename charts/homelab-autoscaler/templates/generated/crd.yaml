@@ -6670,6 +6670,10 @@ spec:
           jsonPath: '.spec.enabled'
           name: Enabled
           type: boolean
+        - description: 'Kind of the schedule provider.'
+          jsonPath: '.spec.schedule.kind'
+          name: Schedule
+          type: string
         - description: 'Days of the schedule.'
           jsonPath: '.spec.schedule.daysOfWeek'
           name: 'Schedule Days'
@@ -6690,6 +6694,11 @@ spec:
           jsonPath: '.metadata.creationTimestamp'
           name: Age
           type: date
+        - description: 'False after a reclaim of an inline schedule.'
+          jsonPath: '.spec.schedule.enabled'
+          name: ScheduleEnabled
+          priority: 1
+          type: boolean
       name: v1beta1
       schema:
         openAPIV3Schema:
@@ -6759,7 +6768,10 @@ spec:
                   type: string
                 enabled:
                   default: true
-                  description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.'
+                  description: |-
+                    If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.
+
+                    Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.
                   type: boolean
                 gracefulShutdownTimeout:
                   default: '5m'
@@ -7084,9 +7096,9 @@ spec:
                 - message: 'set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec'
                   reason: FieldValueRequired
                   rule: 'has(self.slotRef) || (has(self.clusterName) && has(self.bootstrapSpec) && has(self.infrastructureSpec))'
-                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are only for Cluster API: remove them, or remove slotRef'
+                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints are only for Cluster API: remove them, or remove slotRef'
                   reason: FieldValueForbidden
-                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.nodeTaints))'
+                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
                 - message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
                   reason: FieldValueForbidden
                   rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'
@@ -7457,6 +7469,10 @@ spec:
           jsonPath: '.spec.enabled'
           name: Enabled
           type: boolean
+        - description: 'Kind of the schedule provider.'
+          jsonPath: '.spec.schedule.kind'
+          name: Schedule
+          type: string
         - description: 'Days of the schedule.'
           jsonPath: '.spec.schedule.daysOfWeek'
           name: 'Schedule Days'
@@ -7477,6 +7493,11 @@ spec:
           jsonPath: '.metadata.creationTimestamp'
           name: Age
           type: date
+        - description: 'False after a reclaim of an inline schedule.'
+          jsonPath: '.spec.schedule.enabled'
+          name: ScheduleEnabled
+          priority: 1
+          type: boolean
       name: v1alpha1
       schema:
         openAPIV3Schema:
@@ -7546,7 +7567,10 @@ spec:
                   type: string
                 enabled:
                   default: true
-                  description: 'If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.'
+                  description: |-
+                    If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.
+
+                    Do not set this field in Git, because a reclaim sets it to false if `schedule` refers to a provider.
                   type: boolean
                 gracefulShutdownTimeout:
                   default: '5m'
@@ -7871,9 +7895,9 @@ spec:
                 - message: 'set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec'
                   reason: FieldValueRequired
                   rule: 'has(self.slotRef) || (has(self.clusterName) && has(self.bootstrapSpec) && has(self.infrastructureSpec))'
-                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate and nodeTaints are only for Cluster API: remove them, or remove slotRef'
+                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints are only for Cluster API: remove them, or remove slotRef'
                   reason: FieldValueForbidden
-                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.nodeTaints))'
+                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
                 - message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
                   reason: FieldValueForbidden
                   rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'

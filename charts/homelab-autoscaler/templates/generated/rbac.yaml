@@ -800,17 +800,6 @@ spec:
         resources:
           - '*/*'
         scope: '*'
-      - apiGroups:
-          - spotschedules.5spot.finos.org
-        apiVersions:
-          - '*'
-        operations:
-          - CREATE
-          - UPDATE
-          - DELETE
-        resources:
-          - '*/*'
-        scope: '*'
   validations:
     - expression: 'false'
       message: 'the installation is in dry-run mode. To end it, set the Helm value dryRun=false'
@@ -892,8 +881,8 @@ spec:
     - expression: '!(request.resource.resource in [''groups'', ''nodes'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)))'
       message: 'the operator can change only the annotations, finalizers and status of a pool or a slot'
       reason: Forbidden
-    - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule))'
-      message: 'the operator can change only schedule.enabled in the spec of a ScheduledMachine'
+    - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule) && (variables.old.spec.enabled || !variables.new.spec.enabled) && (variables.old.spec.schedule.enabled || !variables.new.spec.schedule.enabled))'
+      message: 'in the spec of a ScheduledMachine, the operator can only set enabled and schedule.enabled to false'
       reason: Forbidden
     - expression: '!(request.resource.resource in [''events'']) || ([variables.old, variables.new].all(event, event == null || has(event.reportingComponent) && event.reportingComponent == ''homelab-autoscaler''))'
       message: 'the operator can write only its own events'
@@ -1520,7 +1509,7 @@ spec:
       name: labels
     - expression: 'oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.machineTemplate) && has(dyn(oldObject).spec.machineTemplate.labels) ? dyn(oldObject).spec.machineTemplate.labels : {}'
       name: labelsBefore
-    - expression: 'variables.labels.filter(key, (key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (key + ''='' + variables.labels[key]) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'') && !key.matches(''^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*)$'')) && !(key in variables.labelsBefore && variables.labelsBefore[key] == variables.labels[key]))'
+    - expression: 'variables.labels.filter(key, (key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (key + ''='' + variables.labels[key]) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'') && !key.matches(''^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*|5spot[.]finos[.]org/target-cluster)$'')) && !(key in variables.labelsBefore && variables.labelsBefore[key] == variables.labels[key]))'
       name: labelsRejected
     - expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.nodeTaints) ? dyn(object).spec.nodeTaints : []'
       name: nodeTaints
@@ -1572,7 +1561,7 @@ spec:
     - expression: 'object == null || size((object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands : [])) == 0 || (oldObject == null ? !has(object.metadata.ownerReferences) : has(object.metadata.ownerReferences) == has(oldObject.metadata.ownerReferences) && (!has(object.metadata.ownerReferences) || object.metadata.ownerReferences == oldObject.metadata.ownerReferences)) || variables.mayReclaim'
       message: 'you are not allowed to change the owners of a schedule that has spec.killIfCommands. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
       reason: Forbidden
-    - expression: 'object == null || !(''5spot.finos.org/reclaim-disabled'' in variables.before) || oldObject.spec.schedule.enabled || !object.spec.schedule.enabled || variables.mayReclaim'
+    - expression: 'object == null || !(''5spot.finos.org/reclaim-disabled'' in variables.before) || (oldObject.spec.enabled || !object.spec.enabled) && (oldObject.spec.schedule.enabled || !object.spec.schedule.enabled) || variables.mayReclaim'
       message: 'you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
       reason: Forbidden
     - expression: 'object == null || variables.mayReclaim || size(variables.changed) == 0'
@@ -1584,7 +1573,7 @@ spec:
       name: before
     - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
-    - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(!(key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/return-now''])))'
+    - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(!(key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/reclaim-disabled-field'', ''5spot.finos.org/return-now''])))'
       name: changed
     - expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object != null ? object : oldObject).spec.slotRef.name).check(''reclaim'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).spec.slotRef.name).check(''delete'').allowed()'
       name: ownsSlot
@@ -1636,7 +1625,7 @@ spec:
       message: 'you are not allowed to create the kind in spec.infrastructureSpec in this namespace, so a ScheduledMachine cannot do that for you. Ask an administrator for the RBAC verb "create" on that resource'
       reason: Forbidden
   variables:
-    - expression: '(oldObject == null ? !has(object.spec.clusterName) : has(object.spec.clusterName) == has(oldObject.spec.clusterName) && (!has(object.spec.clusterName) || object.spec.clusterName == oldObject.spec.clusterName)) && (oldObject == null ? !has(object.spec.bootstrapSpec) : has(object.spec.bootstrapSpec) == has(oldObject.spec.bootstrapSpec) && (!has(object.spec.bootstrapSpec) || object.spec.bootstrapSpec == oldObject.spec.bootstrapSpec)) && (oldObject == null ? !has(object.spec.infrastructureSpec) : has(object.spec.infrastructureSpec) == has(oldObject.spec.infrastructureSpec) && (!has(object.spec.infrastructureSpec) || object.spec.infrastructureSpec == oldObject.spec.infrastructureSpec)) && (oldObject == null ? !has(object.spec.machineTemplate) : has(object.spec.machineTemplate) == has(oldObject.spec.machineTemplate) && (!has(object.spec.machineTemplate) || object.spec.machineTemplate == oldObject.spec.machineTemplate)) && (oldObject == null ? !has(object.spec.nodeTaints) : has(object.spec.nodeTaints) == has(oldObject.spec.nodeTaints) && (!has(object.spec.nodeTaints) || object.spec.nodeTaints == oldObject.spec.nodeTaints))'
+    - expression: '(oldObject == null ? !has(object.spec.clusterName) : has(object.spec.clusterName) == has(oldObject.spec.clusterName) && (!has(object.spec.clusterName) || object.spec.clusterName == oldObject.spec.clusterName)) && (oldObject == null ? !has(object.spec.bootstrapSpec) : has(object.spec.bootstrapSpec) == has(oldObject.spec.bootstrapSpec) && (!has(object.spec.bootstrapSpec) || object.spec.bootstrapSpec == oldObject.spec.bootstrapSpec)) && (oldObject == null ? !has(object.spec.infrastructureSpec) : has(object.spec.infrastructureSpec) == has(oldObject.spec.infrastructureSpec) && (!has(object.spec.infrastructureSpec) || object.spec.infrastructureSpec == oldObject.spec.infrastructureSpec)) && (oldObject == null ? !has(object.spec.machineTemplate) : has(object.spec.machineTemplate) == has(oldObject.spec.machineTemplate) && (!has(object.spec.machineTemplate) || object.spec.machineTemplate == oldObject.spec.machineTemplate)) && (oldObject == null ? !has(object.spec.version) : has(object.spec.version) == has(oldObject.spec.version) && (!has(object.spec.version) || object.spec.version == oldObject.spec.version)) && (oldObject == null ? !has(object.spec.nodeTaints) : has(object.spec.nodeTaints) == has(oldObject.spec.nodeTaints) && (!has(object.spec.nodeTaints) || object.spec.nodeTaints == oldObject.spec.nodeTaints))'
       name: keepsTemplates
 ---
 apiVersion: admissionregistration.k8s.io/v1
