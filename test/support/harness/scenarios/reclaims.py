@@ -232,7 +232,7 @@ RECLAIM_SCENARIOS: Final = (
         wait_for_end=_wait_until_reclaimed,
         virtual_only=True,
         # The Job is counted after its creation. A restarted manager finds the machine reclaimed and does not count it.
-        benign=(r"claim .*status\.(lastShutdownAttemptAt|shutdownAttempts|shutdownJobName)",),
+        benign=(r"(claim|slot) .*status\.(lastClaim\.)?(lastShutdownAttemptAt|shutdownAttempts|shutdownJobName)",),
     ),
     Scenario(returned, before=_reclaimable(_schedule_and_reclaim), wait_for_end=wait_until_active_and_ready),
     Scenario(
