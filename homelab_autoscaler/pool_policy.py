@@ -1,4 +1,4 @@
-"""Detect pool configurations with reserved keys, or with taints that conflict with the readiness gate.
+"""Detect pool configurations with taints that conflict with the readiness gate.
 
 A taint conflicts if the operator adds it to a node and the readiness gate waits for its removal. Every startup would
 then time out, and the node would appear to be at fault. The CRD rejects conflicts within a Group, and the validating
@@ -10,12 +10,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names, reserved_keys
+from homelab_api import names
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterator
 
-    from homelab_api.core import Taint
     from homelab_api.v2alpha1 import Group, Node
 
 _NOT_READY_TAINTS: Final = frozenset(
@@ -26,22 +25,6 @@ _NOT_READY_TAINTS: Final = frozenset(
         names.TAINT_UNINITIALIZED,
     }
 )
-
-
-def reserved_node_keys(slot: Node, group: Group) -> Iterator[str]:
-    """Yield a message for each reserved key. An admission policy rejects them, but an object may predate it."""
-    fields = [("spec.taintsToRemove", reserved_keys.TAINTS_TO_REMOVE, _entries(slot.spec.taints_to_remove))]
-    for prefix, spec in (("spec", slot.spec), (f'Group "{group.name}" spec', group.spec)):
-        fields.append((f"{prefix}.nodeLabels", reserved_keys.LABELS, list(spec.node_labels.items())))
-        fields.append((f"{prefix}.nodeTaints", reserved_keys.TAINTS, _entries(spec.node_taints)))
-    for path, rule, entries in fields:
-        yield from (
-            f'{path}: "{key}" is reserved: {rule.hint}' for key, value in entries if rule.is_reserved(key, value)
-        )
-
-
-def _entries(taints: Iterable[Taint]) -> list[tuple[str, str]]:
-    return [(taint.key, taint.value or "") for taint in taints]
 
 
 def conflicting_taints(slot: Node, group: Group) -> Iterator[tuple[str, str]]:

@@ -221,15 +221,15 @@ def _key_rule(key: str = "key") -> CelRule:
 
 
 Labels: TypeAlias = Annotated[dict[str, LabelValue], Bounds(max_properties=64), _key_rule()]
-MAX_ANNOTATIONS_SIZE: Final = 256 * 1024
-"""The limit that Kubernetes sets for all annotation keys and values of an object, in bytes."""
-Annotations: TypeAlias = Annotated[
-    dict[str, Annotated[str, Bounds(max_length=MAX_ANNOTATIONS_SIZE)]],
+MAX_NODE_ANNOTATIONS_SIZE: Final = 128 * 1024
+"""Half of what Kubernetes allows for all annotations of a Node. The kubelet and the operator also need room."""
+NodeAnnotations: TypeAlias = Annotated[
+    dict[str, Annotated[str, Bounds(max_length=MAX_NODE_ANNOTATIONS_SIZE)]],
     Bounds(max_properties=64),
     _key_rule("key.lowerAscii()"),  # Unlike a label key, an annotation key may have capitals in its domain.
     CelRule(
-        f"self.map(key, size(key) + size(self[key])).sum() <= {MAX_ANNOTATIONS_SIZE}",
-        "the annotations exceed 256 KiB in total: shorten or remove some",
+        f"self.map(key, size(key) + size(self[key])).sum() <= {MAX_NODE_ANNOTATIONS_SIZE}",
+        f"the annotations exceed {MAX_NODE_ANNOTATIONS_SIZE // 1024} KiB: shorten or remove some",
     ),
 ]
 

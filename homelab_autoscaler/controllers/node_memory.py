@@ -1,7 +1,8 @@
 """The node memory controller: restores a machine's labels, taints and annotations, and keeps their record up to date.
 
-It has its own queue and ignores locks, claims, freezes and reclaims, so that a new Node gets its taints as early as
-possible, even after a manual power-on. See docs/design/remembered-nodes.md.
+It also keeps the labels and annotations from the specs on the Node. It has its own queue and ignores locks, claims,
+freezes and reclaims, so that a new Node gets its metadata as early as possible, even after a manual power-on.
+See docs/design/remembered-nodes.md.
 """
 
 from __future__ import annotations
@@ -12,11 +13,13 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
+from homelab_autoscaler.lifecycle.node.applied import metadata_changes, report_applied
 from homelab_autoscaler.lifecycle.node.memory import (
     mark_pool_member,
     remember_node,
     resources_settled_at,
     restore_patch,
+    slot_node,
 )
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
@@ -31,12 +34,12 @@ class NodeMemoryReconciler:
         self._deps = deps
 
     def reconcile(self, request: Request) -> Result:
-        """Reconcile one slot. It makes at most one write, whose watch event triggers the next reconcile."""
+        """Reconcile one slot. It writes the Node at most once, and the watch event triggers the next reconcile."""
         deps = self._deps
         snapshot = deps.snapshots.read(request.namespace, request.name)
         if snapshot is None or find_older_slot(snapshot.slot, deps.slots_for_node(snapshot.node_name)):
             return Result()
-        node = snapshot.node
+        node = slot_node(snapshot)
         is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
         # During a startup, the readiness gate adds the labels.
         if not is_starting and mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node):
@@ -47,6 +50,8 @@ class NodeMemoryReconciler:
             deps.node_writer.apply(node, patch)
         else:
             remember_node(deps.client, deps.recorder, snapshot)
+            if node is not None and (changes := metadata_changes(node, snapshot.slot, snapshot.group)):
+                report_applied(deps.recorder, snapshot.slot, node, deps.node_writer.apply(node, {"metadata": changes}))
         settled_at = resources_settled_at(node) if node is not None else None
         if settled_at is None or settled_at <= snapshot.now:
             return Result()

@@ -28,6 +28,7 @@ VOLUMES_ATTACHED: Final = "VolumesAttached"
 NODE_PROTECTED: Final = "NodeProtected"  # A shutdown or reclaim was rejected, because the node is protected.
 DEVICE_SHARED: Final = "DeviceShared"
 NODE_BEING_DELETED: Final = "NodeBeingDeleted"
+NODE_LABELS_APPLIED: Final = "NodeLabelsApplied"
 NODE_METADATA_NOT_RESTORED: Final = "NodeMetadataNotRestored"
 STALE_NODE_DELETED: Final = "StaleNodeDeleted"
 REQUEST_DENIED: Final = "RequestDenied"

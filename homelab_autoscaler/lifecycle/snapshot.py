@@ -171,9 +171,9 @@ class SlotSnapshot:
         return self.identity.wrong_machine_message or unusable_reason(self.node, taints)
 
     def gate_blocker(self, node: CoreNode) -> str | None:
-        """Return why `node` cannot accept pods, ignoring the cordon and taints that the readiness gate removes."""
+        """Return why `node` cannot accept pods, ignoring the cordon that the readiness gate removes."""
         taints = self.group.spec.node_readiness_taints if self.group else ()
-        return unusable_reason(node, taints, ignore_own_cordon=True, ignored_taints=self.slot.spec.taints_to_remove)
+        return unusable_reason(node, taints, ignore_own_cordon=True)
 
     @property
     def namespace_conflict(self) -> str:

@@ -94,7 +94,6 @@ def unusable_reason(
     readiness_taints: Sequence[Taint],
     *,
     ignore_own_cordon: bool = False,
-    ignored_taints: Sequence[Taint] = (),
 ) -> str | None:
     """Return why the node cannot accept pods, or None if it can.
 
@@ -103,8 +102,6 @@ def unusable_reason(
         readiness_taints: The Group's `nodeReadinessTaints`. They are compared by key and effect, as in Kubernetes.
         ignore_own_cordon: Ignore a cordon set by the operator or by a scale-down. The readiness gate removes that
             cordon and then checks again.
-        ignored_taints: Taints that the readiness gate is about to remove. Only those in `KUBERNETES_TAINTS` are
-            ignored. Readiness taints must always be waited for.
 
     Returns:
         A message for conditions, events and `explain`, or None.
@@ -121,7 +118,7 @@ def unusable_reason(
         if reason:
             detail += f" ({reason})"
         return f"node {node.name} is not ready: {detail}"
-    taint_message = _describe_blocking_taints(node, readiness_taints, ignored_taints)
+    taint_message = _describe_blocking_taints(node, readiness_taints)
     if taint_message is not None:
         return taint_message
     if node.spec.unschedulable and (has_foreign_cordon(node) or not ignore_own_cordon):
@@ -138,15 +135,8 @@ def _describe_cordon_source(node: CoreNode) -> str:
     return "by a user or another controller"
 
 
-def _describe_blocking_taints(
-    node: CoreNode, readiness_taints: Sequence[Taint], ignored_taints: Sequence[Taint]
-) -> str | None:
-    ignored = {(taint.key, taint.effect) for taint in ignored_taints}
-    builtin = [
-        f"{taint.key}:{taint.effect}"
-        for taint in node.spec.taints
-        if taint.key in KUBERNETES_TAINTS and (taint.key, taint.effect) not in ignored
-    ]
+def _describe_blocking_taints(node: CoreNode, readiness_taints: Sequence[Taint]) -> str | None:
+    builtin = [f"{taint.key}:{taint.effect}" for taint in node.spec.taints if taint.key in KUBERNETES_TAINTS]
     if builtin:
         return f"node {node.name} has the Kubernetes taint {', '.join(builtin)}, which blocks pods"
     readiness_keys = {(taint.key, taint.effect) for taint in readiness_taints}

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.externalgrpc import corenode_pb2 as pb
 from homelab_api.meta import MAX_SCALAR_LENGTH, abbreviate
+from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
@@ -51,10 +52,10 @@ _TRANSIENT_TAINTS: Final = frozenset(
 def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]) -> pb.Node:
     """Build the template node of a group.
 
-    Each resource and label comes from the first source that has it: the Group, the slots' specs, or the machines'
-    remembered or registered nodes. One template must hold for all machines, so it gets the minimum of each resource,
-    the labels that they share, and the taints of any of them. With no source, the template is valid but has no CPU or
-    memory.
+    Each resource and label comes from the first source that has it: the Group's `template`, the other specs, or the
+    machines' remembered or registered nodes. One template must hold for all machines, so it gets the minimum of each
+    resource, the labels and annotations that they share, and the taints of any of them. With no source, the template is
+    valid but has no CPU or memory.
 
     Args:
         group: The group.
@@ -65,15 +66,16 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
     capacity, allocatable = _capacity_and_allocatable(group, slots, nodes)
     labels = {
         **_DEFAULT_LABELS,
-        **_shared_labels(slots, nodes),
-        **group.spec.node_labels,
+        **_platform_labels(slots, nodes),
+        **_shared_labels(group, slots),
         **(configured.labels if configured else {}),
         names.LABEL_GROUP: group.name,
     }
     name = f"{group.name}-template"
     labels[LABEL_HOSTNAME] = name
+    annotations = _common_entries([configured_metadata(slot, group).annotations for slot in _bootable(slots)])
     return pb.Node(
-        metadata=pb.ObjectMeta(name=name, labels=labels),
+        metadata=pb.ObjectMeta(name=name, labels=labels, annotations=annotations),
         spec=pb.NodeSpec(taints=[_to_taint_message(taint) for taint in permanent_taints(group, slots)]),
         status=pb.NodeStatus(
             capacity=_to_quantity_messages(capacity),
@@ -104,16 +106,35 @@ def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
     )
 
 
-def _remembered(slots: Sequence[Node]) -> list[RememberedNode]:
-    """Return each known machine's remembered node, with the labels from its slot's spec.
+def _bootable(slots: Sequence[Node]) -> Sequence[Node]:
+    """Return the slots that the template must hold for. Paused machines count only if there are no others."""
+    return [slot for slot in slots if not slot.spec.paused] or slots
 
-    Paused machines are not booted, so they count only if there are no others.
+
+def _remembered(slots: Sequence[Node]) -> list[RememberedNode]:
+    return [record for slot in _bootable(slots) if (record := RememberedNode.read(slot))]
+
+
+def _configured_resources(slots: Sequence[Node], nodes: Sequence[CoreNode]) -> dict[str, str]:
+    """Return the smallest amount of each resource in the slots' `nodeCapacity`.
+
+    The field overrides only the slot's own node, so a smaller machine that does not list the resource still counts.
     """
-    return [
-        record.model_copy(update={"labels": record.labels | slot.spec.node_labels})
-        for slot in [slot for slot in slots if not slot.spec.paused] or slots
-        if (record := RememberedNode.read(slot))
-    ]
+    registered = {node.name: node.status.allocatable for node in nodes}
+    listed: set[str] = set()
+    machines, configured_machines = [], []
+    for slot in _bootable(slots):
+        record = RememberedNode.read(slot)
+        reported = (record.allocatable if record else {}) or registered.get(slot.spec.kubernetes_node_name, {})
+        configured = valid_quantities(slot.spec.node_capacity)
+        machines.append(valid_quantities(reported) | configured)
+        if configured:
+            listed.update(configured)
+            configured_machines.append(machines[-1])
+    return {
+        name: min((machine[name] for machine in machines if name in machine), key=parse_quantity)
+        for name in listed.intersection(*configured_machines)
+    }
 
 
 def _capacity_and_allocatable(
@@ -121,14 +142,13 @@ def _capacity_and_allocatable(
 ) -> tuple[dict[str, str], dict[str, str]]:
     # A record is better than a registered node, which lacks the resources of device plugins just after a boot.
     remembered = _minimum_resources([record.allocatable for record in _remembered(slots) if record.allocatable])
-    from_slots = _minimum_resources([slot.spec.node_capacity for slot in slots if slot.spec.node_capacity])
     configured = group.spec.template
     sources = [  # (capacity, allocatable), from the lowest priority to the highest
         (
             _minimum_resources([node.status.capacity for node in nodes]) if not remembered else {},
             remembered or _minimum_resources([node.status.allocatable for node in nodes]),
         ),
-        (from_slots, {}),
+        (_configured_resources(slots, nodes), {}),
         (valid_quantities(configured.capacity), valid_quantities(configured.allocatable)) if configured else ({}, {}),
     ]
     capacity = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0"}
@@ -143,17 +163,19 @@ def _capacity_and_allocatable(
 def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
     """Return the taints that remain on a node after it becomes usable, which pods must tolerate.
 
-    Readiness taints and the temporary taints of drains and reclaims are excluded.
+    Readiness taints and the temporary taints of drains and reclaims are excluded. So are the keys in `taintsToRemove`,
+    unless the operator itself adds the taint.
     """
-    removed_at_startup = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
-    removed_at_startup |= {(taint.key, taint.effect) for slot in slots for taint in slot.spec.taints_to_remove}
-    configured = group.spec.template.taints if group.spec.template else []
-    taints: dict[tuple[str, str], Taint] = {}
-    from_slots = [taint for slot in slots for taint in slot.spec.node_taints]
+    readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
+    ignored_keys = {taint.key for slot in slots for taint in slot.spec.taints_to_remove}
+    described = group.spec.template.taints if group.spec.template else []
+    applied = [taint for slot in slots for taint in configured_metadata(slot, group).taints]
     remembered = [taint for record in _remembered(slots) for taint in record.taints]
-    for taint in (*configured, *group.spec.node_taints, *from_slots, *remembered):
+    taints: dict[tuple[str, str], Taint] = {}
+    for taint in (*described, *(applied if slots else group.spec.node_taints), *remembered):
         identity = (taint.key, taint.effect)
-        if identity not in removed_at_startup and taint.key not in _TRANSIENT_TAINTS:
+        is_ignored = taint.key in ignored_keys and taint not in applied
+        if identity not in readiness_taints and taint.key not in _TRANSIENT_TAINTS and not is_ignored:
             taints.setdefault(identity, taint)
     return list(taints.values())
 
@@ -196,17 +218,31 @@ def _minimum_resources(machines: Sequence[Mapping[str, str]]) -> dict[str, str]:
     return {name: min((machine[name] for machine in machines), key=parse_quantity) for name in sorted(shared)}
 
 
-def _shared_labels(slots: Sequence[Node], nodes: Iterable[CoreNode]) -> dict[str, str]:
-    """Return the machines' OS and architecture, and the labels that all remembered nodes or all slots have."""
+def _platform_labels(slots: Sequence[Node], nodes: Iterable[CoreNode]) -> dict[str, str]:
+    """Return the machines' OS and architecture."""
     records = _remembered(slots)
     platforms = [
         *({key: node.metadata.labels.get(key, "") for key in _DEFAULT_LABELS} for node in nodes),
         *({names.LABEL_OS: record.operating_system, names.LABEL_ARCH: record.architecture} for record in records),
     ]
     # If machines differ, the first one wins.
-    labels = {key: value for platform in reversed(platforms) for key, value in platform.items() if value}
-    labels |= _common_entries([record.labels for record in records])
-    return labels | _common_entries([slot.spec.node_labels for slot in slots])
+    return {key: value for platform in reversed(platforms) for key, value in platform.items() if value}
+
+
+def _shared_labels(group: Group, slots: Sequence[Node]) -> dict[str, str]:
+    """Return the labels that all machines have. One that has never been on counts only for the keys that specs list."""
+    if not slots:
+        return group.spec.node_labels
+    listed: set[str] = set()
+    machines, known_machines = [], []
+    for slot in _bootable(slots):
+        record, configured = RememberedNode.read(slot), configured_metadata(slot, group).labels
+        listed.update(configured)
+        machines.append((record.labels if record else {}) | configured)
+        if record:
+            known_machines.append(record.labels)
+    remembered = {key: value for key, value in _common_entries(known_machines).items() if key not in listed}
+    return remembered | _common_entries(machines)
 
 
 def _common_entries(maps: Sequence[Mapping[str, str]]) -> dict[str, str]:

@@ -35,8 +35,8 @@ _MAX_RESOURCES: Final = 32
 
 _NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 _DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
-_KEY: Final = re.compile(rf"((?=[^/]{{1,253}}/){_DNS_LABEL}(\.{_DNS_LABEL})*/)?{_NAME}")
-_VALUE: Final = re.compile(f"({_NAME})?")
+KEY_SYNTAX: Final = re.compile(rf"((?=[^/]{{1,253}}/){_DNS_LABEL}(\.{_DNS_LABEL})*/)?{_NAME}")
+VALUE_SYNTAX: Final = re.compile(f"({_NAME})?")
 _EFFECTS: Final = frozenset({"NoSchedule", "PreferNoSchedule", "NoExecute"})
 
 # Keys that other components manage. Each entry is a whole key, or a domain that includes its subdomains.
@@ -117,7 +117,7 @@ class RememberedNode(KubeModel):
     taints: list[Taint] = Field(default_factory=list)
     annotations: dict[str, str] = Field(default_factory=dict)
     from_spec: list[int] = Field(default_factory=list)
-    """Checksums of the label and taint keys on this Node that are, or were, in the spec of the slot or its Group."""
+    """Checksums of the taints on this Node that are, or were, in the spec of the slot or its Group."""
     changing: list[str] = Field(default_factory=list)
     """The annotations whose value has changed on this Node. Their later changes are recorded less often."""
     dropped_count: int = 0
@@ -145,25 +145,25 @@ class RememberedNode(KubeModel):
         resources = [
             (name, amount)
             for name, amount in self.allocatable.items()
-            if _KEY.fullmatch(name) and _VALUE.fullmatch(amount)
+            if KEY_SYNTAX.fullmatch(name) and VALUE_SYNTAX.fullmatch(amount)
         ]
         resources.sort(key=lambda entry: ("/" in entry[0], entry[0]))  # The limit must not drop CPU or memory.
         taints = {
             (taint.key, taint.effect): Taint(key=taint.key, effect=taint.effect, value=taint.value or None)
             for taint in self.taints
             if _is_user_entry(taint.key, taint.value or "", _MANAGED_TAINTS)
-            and _VALUE.fullmatch(taint.value or "")
+            and VALUE_SYNTAX.fullmatch(taint.value or "")
             and taint.effect in _EFFECTS
         }
         return self.model_copy(
             update={
-                "architecture": self.architecture if _VALUE.fullmatch(self.architecture) else "",
-                "operating_system": self.operating_system if _VALUE.fullmatch(self.operating_system) else "",
+                "architecture": self.architecture if VALUE_SYNTAX.fullmatch(self.architecture) else "",
+                "operating_system": self.operating_system if VALUE_SYNTAX.fullmatch(self.operating_system) else "",
                 "allocatable": dict(resources[:_MAX_RESOURCES]),
                 "labels": {
                     key: value
                     for key, value in self.labels.items()
-                    if _is_user_entry(key, value, _MANAGED_LABELS) and _VALUE.fullmatch(value)
+                    if _is_user_entry(key, value, _MANAGED_LABELS) and VALUE_SYNTAX.fullmatch(value)
                 },
                 "taints": [taints[identity] for identity in sorted(taints)],
                 "annotations": {
@@ -246,7 +246,7 @@ def _parse(text: str) -> RememberedNode | None:
 
 
 def _is_user_entry(key: str, value: str, managed: Iterable[str]) -> bool:
-    if not _KEY.fullmatch(key) or is_marker(key, value):
+    if not KEY_SYNTAX.fullmatch(key) or is_marker(key, value):
         return False
     return _is_listed(key, _NOT_MANAGED) or not _is_listed(key, managed)
 

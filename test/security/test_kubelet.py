@@ -24,6 +24,8 @@ FORBIDDEN = [
     {"annotations": {names.ANNOTATION_SCALE_DOWN_DISABLED: "true"}},
     {"annotations": {names.ANNOTATION_CORDONED_BY: None}},
     {"annotations": {names.ANNOTATION_RESTORED: "x"}},
+    {"annotations": {names.ANNOTATION_APPLIED_LABELS: "x"}},
+    {"annotations": {names.ANNOTATION_APPLIED_ANNOTATIONS: "x"}},
     {"annotations": {ANNOTATION_APPLIED_TAINTS: "[]"}},
     {"annotations": {ANNOTATION_MACHINE_UID: "x"}},
 ]

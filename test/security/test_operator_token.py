@@ -276,6 +276,7 @@ WORKER_CHANGES = [
     {"spec": {"unschedulable": True}},
     {"spec": {"providerID": f"{names.PROVIDER_ID_SCHEME}a/b/c"}},
     add("/spec/taints/-", {"key": names.TAINT_RECLAIMED, "effect": "NoExecute"}),
+    add("/spec/taints/-", {"key": names.TAINT_ROLE, "value": "agent", "effect": "NoSchedule"}),
 ]
 
 
@@ -299,6 +300,25 @@ def test_token_changes_only_some_fields_of_a_worker(thief):
     assert_all(NODES_POLICY, thief, "PATCH", WORKER, attacks)
     address = {"status": {"addresses": [{"type": "InternalIP", "address": "192.0.2.1"}]}}
     assert_all(NODES_POLICY, thief, "PATCH", f"{WORKER}/status", [address, condition("Ready"), attacks[0]])
+
+
+@pytest.mark.requirement("SEC-605")
+def test_token_removes_only_recorded_labels_that_are_not_reserved(thief, admin):
+    path = "/api/v1/nodes/token-recorded"
+    longest = [f"{'a.' * 126}a/{number:063}" for number in range(128)]  # As many as a slot and its Group can list.
+    reserved = ["kubernetes.io/hostname", names.LABEL_NAMESPACE, "node-restriction.kubernetes.io/trusted"]
+    labels = dict.fromkeys([*longest, *reserved, "unlisted"], "a")
+    record = {names.ANNOTATION_APPLIED_LABELS: ",".join([*longest, *reserved])}
+    admin.create("/api/v1/nodes", {"metadata": {"name": "token-recorded", "labels": labels, "annotations": record}})
+    removal = {"metadata": {"labels": dict.fromkeys(longest)}}
+    try:
+        assert outcome(thief, "PATCH", path, removal) == ACCEPTED
+        attacks = [{"metadata": {"labels": {key: None}}} for key in (*reserved, "unlisted")]
+        assert_all(NODES_POLICY, thief, "PATCH", path, attacks)
+        admin.patch(path, {"metadata": {"labels": {ROLE: ""}}})
+        assert outcome(thief, "PATCH", path, removal) == NODES_POLICY
+    finally:
+        admin.delete(path)
 
 
 def test_node_with_many_taints_and_labels_can_still_be_drained(thief, admin):

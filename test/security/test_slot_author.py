@@ -13,27 +13,31 @@ pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 ROLE = "node-role.kubernetes.io/control-plane"
 ROLE_TAINT = {"key": ROLE, "effect": "NoSchedule"}
-LABELS, TAINTS, REMOVALS = reserved_keys.LABELS, reserved_keys.TAINTS, reserved_keys.TAINTS_TO_REMOVE
+LABELS, ANNOTATIONS, TAINTS = reserved_keys.LABELS, reserved_keys.ANNOTATIONS, reserved_keys.TAINTS
+MACHINE = reserved_keys.MACHINE_LABELS
 RULES_THAT_ALLOW = {
-    "gpu=yes": {LABELS, TAINTS, REMOVALS},
-    "notkubernetes.io/x=": {LABELS, TAINTS, REMOVALS},
-    "node-role.kubernetes.io/worker=": {LABELS, TAINTS, REMOVALS},
-    "topology.kubernetes.io/zone=attic": {LABELS},
-    "feature.node.kubernetes.io/pci=true": {LABELS},
-    "node.kubernetes.io/out-of-service=": {LABELS},
-    "kubernetes.io/role=worker": {LABELS},
-    f"{names.TAINT_UNINITIALIZED}=true": {REMOVALS},
+    "gpu=yes": {LABELS, ANNOTATIONS, TAINTS, MACHINE},
+    "notkubernetes.io/x=": {LABELS, ANNOTATIONS, TAINTS, MACHINE},
+    "node-role.kubernetes.io/worker=": {LABELS, ANNOTATIONS, TAINTS, MACHINE},
+    "topology.kubernetes.io/zone=attic": {LABELS, ANNOTATIONS, MACHINE},
+    "topology.kubernetes.io/rack=1": {ANNOTATIONS, MACHINE},
+    "feature.node.kubernetes.io/pci=true": {LABELS, ANNOTATIONS, MACHINE},
+    "node.kubernetes.io/out-of-service=": {ANNOTATIONS, MACHINE},
+    "node.kubernetes.io/role=agent": {ANNOTATIONS, TAINTS, MACHINE},
+    "kubernetes.io/role=worker": {ANNOTATIONS, MACHINE},
+    "argocd.argoproj.io/x=": {LABELS, TAINTS, MACHINE},
+    "a.k8s.io/x=": {LABELS, ANNOTATIONS},
+    f"{names.TAINT_TO_BE_DELETED}=0": {LABELS, ANNOTATIONS},
+    "kubernetes.io/hostname=other": {ANNOTATIONS},
+    "node-restriction.kubernetes.io/trusted=true": {ANNOTATIONS},
+    "example.com.node-restriction.kubernetes.io/x=": {ANNOTATIONS},
     f"{ROLE}=": set(),
     "node-role.kubernetes.io/etcd=true": set(),
     "kubernetes.io/role=master": set(),
     "k8sd.io/role=control-plane": set(),
-    "kubernetes.io/hostname=other": set(),
-    "node-restriction.kubernetes.io/trusted=true": set(),
-    "example.com.node-restriction.kubernetes.io/x=": set(),
-    "a.k8s.io/x=": set(),
+    f"{names.ANNOTATION_SCALE_DOWN_DISABLED}=true": set(),
     f"{names.TAINT_RECLAIMED}=": set(),
     f"{names.LABEL_RECLAIM_AGENT}=enabled": set(),
-    f"{names.TAINT_TO_BE_DELETED}=0": set(),
 }
 
 
@@ -57,10 +61,10 @@ def test_policy_and_operator_reject_the_same_keys(cluster, pool, entry):
     requests = [
         (LABELS, Node, slot_body("keys", nodeLabels=labels)),
         (TAINTS, Node, slot_body("keys", nodeTaints=taints)),
-        (REMOVALS, Node, slot_body("keys", taintsToRemove=taints)),
+        (ANNOTATIONS, Node, slot_body("keys", nodeAnnotations=labels)),
         (LABELS, Group, {"metadata": {"name": "keys"}, "spec": {"nodeLabels": labels}}),
         (TAINTS, Group, {"metadata": {"name": "keys"}, "spec": {"nodeTaints": taints}}),
-        (LABELS, ScheduledMachine, scheduled_machine_body("keys", "v1beta2", {}, machineTemplate={"labels": labels})),
+        (MACHINE, ScheduledMachine, scheduled_machine_body("keys", "v1beta2", {}, machineTemplate={"labels": labels})),
         (TAINTS, ScheduledMachine, scheduled_machine_body("keys", "v1beta2", {}, nodeTaints=taints)),
     ]
     for rule, kind, body in requests:
@@ -85,7 +89,7 @@ def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
     spec = {"allowControlPlane": True, "nodeLabels": {"a": "b"}, "nodeTaints": [{"key": "a", "effect": "NoExecute"}]}
     slot = author.create_json(Node, slot_body(name, **spec), pool.namespace)
     with pytest.raises(DeniedError, match="is reserved"):
-        author.patch(Node, name, pool.namespace, MergePatch({"spec": {"taintsToRemove": [ROLE_TAINT]}}))
+        author.patch(Node, name, pool.namespace, MergePatch({"spec": {"nodeLabels": {ROLE: ""}}}))
     claim = pool.create_manual_claim(name, name)
     pool.until("the claim is ready", lambda: pool.phase(claim) == "ready")
     pool.delete_claim(claim)

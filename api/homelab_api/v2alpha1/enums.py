@@ -278,6 +278,8 @@ class SlotCondition(ConditionType):
     SHARED_MACHINE_ID = "SharedMachineId", Polarity.NOTICE_IF_TRUE, "DuplicateIdWithAgent"
     SHARED_PROVIDER_ID = "SharedProviderId", Polarity.PROBLEM_IF_TRUE
     NODE_METADATA_DROPPED = "NodeMetadataDropped", Polarity.NOTICE_IF_TRUE
+    NODE_METADATA_SKIPPED = "NodeMetadataSkipped", Polarity.NOTICE_IF_TRUE
+    NODE_CAPACITY_MISMATCH = "NodeCapacityMismatch", Polarity.NOTICE_IF_TRUE
     CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE
     TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
     AGENT_NOT_READY = "AgentNotReady", Polarity.PROBLEM_IF_TRUE

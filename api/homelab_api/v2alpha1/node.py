@@ -15,7 +15,6 @@ from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import (
     NAME_FITS_LABEL,
-    Annotations,
     Bounds,
     CelRule,
     DecimalOrEmpty,
@@ -23,6 +22,7 @@ from homelab_api.schema import (
     DnsSubdomain,
     Labels,
     ListType,
+    NodeAnnotations,
     OneOf,
     OptionalInCrd,
     ResourceList,
@@ -129,7 +129,7 @@ class SlotSpec(Spec):
     """Allocatable resources of this machine. Each one overrides what its node reports in the pool's template."""
     node_labels: Labels = Field(default_factory=dict)
     """Labels kept on this machine's node, in addition to the pool's."""
-    node_annotations: Annotations = Field(default_factory=dict)
+    node_annotations: NodeAnnotations = Field(default_factory=dict)
     """Annotations kept on this machine's node."""
     node_taints: Taints = Field(default_factory=list)
     """Taints added to this machine's node, in addition to the pool's."""

@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.phase.energy import power_unknown_since
-from homelab_autoscaler.pool_policy import conflicting_taints, reserved_node_keys
+from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.slot.device_conflicts import creation_order, find_lost_device
 from homelab_autoscaler.slot.job_identity import job_type
 
@@ -103,10 +103,6 @@ def _invalid_field_condition(slot: Node, group: Group, policy: PodPolicy) -> Con
     if taint_conflict is not None:
         path, problem = taint_conflict
         return new_condition(SlotCondition.INVALID_SLOT, True, "TaintBlocksReadiness", f"{path}: {problem}")
-    # A slot that is being deleted must still be shut down. The operator never writes reserved keys anyway.
-    reserved = None if slot.deleting else next(reserved_node_keys(slot, group), None)
-    if reserved is not None:
-        return new_condition(SlotCondition.INVALID_SLOT, True, "ReservedKey", reserved)
     violation = next(policy.violations(slot), None)
     if violation is not None:
         path, problem = violation

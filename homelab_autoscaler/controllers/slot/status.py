@@ -8,6 +8,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.conditions import for_claim, last_job_failure
@@ -43,6 +44,8 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.WRONG_MACHINE,
     SlotCondition.SHARED_MACHINE_ID,
     SlotCondition.NODE_METADATA_DROPPED,
+    SlotCondition.NODE_METADATA_SKIPPED,
+    SlotCondition.NODE_CAPACITY_MISMATCH,
     SlotCondition.CIRCUIT_LIMITS_DIFFER,
     SlotCondition.POWER_MISMATCH,
 )
@@ -93,7 +96,13 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         *identity_conditions,
         *_powers_on_by_itself(deps, snapshot),
     ]
-    for warning in filter(None, (dropped_keys_condition(slot), invalid_annotation_condition(snapshot))):
+    warnings = (
+        dropped_keys_condition(slot),
+        invalid_annotation_condition(snapshot),
+        skipped_metadata_condition(snapshot),
+        capacity_mismatch_condition(snapshot),
+    )
+    for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)
         changes.append(warning)
     renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)

@@ -15,6 +15,8 @@ _IS_KUBELET: Final = {"is-kubelet": "request.userInfo.username.startsWith('syste
 _SCALE_DOWN: Final = names.ANNOTATION_SCALE_DOWN_DISABLED
 _OPERATOR_RECORDS: Final = (
     names.ANNOTATION_AGENT_ENABLED_BY,
+    names.ANNOTATION_APPLIED_ANNOTATIONS,
+    names.ANNOTATION_APPLIED_LABELS,
     names.ANNOTATION_CORDONED_BY,
     names.ANNOTATION_RESTORED,
     names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR,
@@ -32,23 +34,23 @@ make every write of the operator to its Node time out."""
 
 
 def reserved_keys_policy() -> Policy:
-    """Return the policy that rejects reserved label and taint keys in slots, Groups and ScheduledMachines.
+    """Return the policy that rejects reserved keys in slots, Groups and ScheduledMachines.
 
     An entry that the object already has is accepted, so that an older object can still be corrected and deleted.
     """
-    label_fields = {
+    maps = {
         "spec.nodeLabels": reserved_keys.LABELS,
+        "spec.nodeAnnotations": reserved_keys.ANNOTATIONS,
         "spec.machineTemplate.labels": reserved_keys.MACHINE_LABELS,
     }
-    taint_fields = {"spec.nodeTaints": reserved_keys.TAINTS, "spec.taintsToRemove": reserved_keys.TAINTS_TO_REMOVE}
     variables: dict[str, str] = {}
     validations = []
-    for path, rule in (label_fields | taint_fields).items():
+    for path, rule in (maps | {"spec.nodeTaints": reserved_keys.TAINTS}).items():
         name = path.rpartition(".")[2]
         new, old = f"variables.{name}", f"variables.{name}Before"
-        empty = "{}" if path in label_fields else "[]"
+        empty = "{}" if path in maps else "[]"
         variables[name], variables[f"{name}Before"] = (_field(obj, path, empty) for obj in ("object", "oldObject"))
-        if path in label_fields:
+        if path in maps:
             is_kept = f"key in {old} && {old}[key] == {new}[key]"
             rejected = f"{new}.filter(key, {rule.cel('key', f'{new}[key]')} && !({is_kept}))"
         else:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from homelab_api import names
+from homelab_api import names, reserved_keys
 from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_autoscaler.install.policies.builder import (
     Policy,
@@ -40,6 +40,7 @@ def nodes_policy(install: InstallNamespaces) -> Policy:
     """Return the policy for Nodes and for the deletion of pods."""
     is_pod = "request.resource.resource == 'pods'"
     is_autoscaler = is_service_account(install.manager, AUTOSCALER)
+    record = f"'{names.ANNOTATION_APPLIED_LABELS}'"
     variables = {
         # The Helm chart sets these two from its values. A Kustomize patch finds them by their position.
         "allowControlPlane": "false",
@@ -59,6 +60,7 @@ def nodes_policy(install: InstallNamespaces) -> Policy:
         "isProtected": "!variables.isAllowed || variables.isControlPlane && !variables.allowControlPlane",
         "labels": changed_keys("variables.oldLabels", "variables.newLabels"),
         "annotations": changed_keys("variables.oldAnnotations", "variables.newAnnotations"),
+        "appliedLabels": f"{record} in variables.oldAnnotations ? variables.oldAnnotations[{record}].split(',') : []",
         "oldTaints": or_default("variables.old.spec.taints", "[]"),
         "newTaints": or_default("variables.new.spec.taints", "[]"),
         "addedTaints": _missing_taints("variables.newTaints", "variables.oldTaints"),
@@ -116,19 +118,22 @@ def _update_rules() -> dict[str, str]:
             f" && {conditions['old']}.filter(c, c.type != '{SUSPENDED}')"
             f" == {conditions['new']}.filter(c, c.type != '{SUSPENDED}')"
         ),
-        f"the operator cannot remove labels, or set control plane roles or other {names.RESTRICTED_DOMAIN} labels": (
-            f"variables.labels.all(key, key == '{names.LABEL_RECLAIM_AGENT}' || key in variables.newLabels"
-            f" && !(key in {_ROLES})"
+        "the operator can remove only the labels that it has applied": (
+            f"variables.labels.all(key, key in variables.newLabels || key == '{names.LABEL_RECLAIM_AGENT}'"
+            f" || key in variables.appliedLabels && !{reserved_keys.LABELS.cel('key', 'variables.oldLabels[key]')})"
+        ),
+        f"the operator cannot set control plane roles or other {names.RESTRICTED_DOMAIN} labels": (
+            f"variables.labels.all(key, !(key in {_ROLES})"
             f" && (!key.contains('{names.RESTRICTED_DOMAIN}/')"
             f" || key in {[names.LABEL_NAMESPACE, names.LABEL_WORKER]}))"
         ),
         "the operator cannot add or remove control plane taints or taints in node.kubernetes.io": (
             "(variables.addedTaints + variables.removedTaints)"
-            f".all(key, !(key in {_ROLES}) && !key.startsWith('node.kubernetes.io/'))"
+            f".all(key, !(key in {_ROLES}) && (!key.startsWith('node.kubernetes.io/') || key == '{names.TAINT_ROLE}'))"
         ),
         "the node is protected, so the operator can only remove its own changes. See the Helm values under nodes": (
             f"!variables.isProtected || {keeps_provider_id}"
-            " && variables.labels.all(key, !(key in variables.newLabels))"
+            f" && variables.labels.all(key, !(key in variables.newLabels) && key == '{names.LABEL_RECLAIM_AGENT}')"
             f" && variables.annotations.all(key, !(key in variables.newAnnotations) && {_OWN_KEY})"
             f" && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, {is_own_taint})"
             f" && ({cordoned['old']} == {cordoned['new']} || {cordoned['old']}"

@@ -18,8 +18,10 @@ from homelab_api.conditions import new_condition
 from homelab_api.control_plane import is_control_plane
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.node.applied import applied_keys
 from homelab_autoscaler.lifecycle.node.identity import reported_identity
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import (
     MAX_RECORD_BYTES,
     RememberedNode,
@@ -29,7 +31,6 @@ from homelab_autoscaler.slot.remembered_node import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
     from datetime import datetime
 
     from homelab_api.core import CoreNode, Taint
@@ -45,12 +46,12 @@ _DEVICE_PLUGIN_WAIT: Final = timedelta(minutes=5)
 
 def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
     """Return the patch that adds the remembered keys to a new Node of the same machine, or {} if it needs none."""
-    node, record = _own_node(snapshot), RememberedNode.read(snapshot.slot)
+    node, record = slot_node(snapshot), RememberedNode.read(snapshot.slot)
     if node is None or record is None or not _is_same_machine(record, node):
         return {}
     if node.uid == record.uid or _was_restored(node):
         return {}
-    record = _without_spec_keys(record, snapshot, _spec_checksums(snapshot))
+    record = _without_spec_keys(record, snapshot, node, set())
     labels = {key: value for key, value in record.labels.items() if key not in node.metadata.labels}
     if node.name != record.name:  # Only the name is authenticated. Any kubelet can report the recorded IDs.
         labels = {key: value for key, value in labels.items() if not is_in_kubernetes_domain(key)}
@@ -141,7 +142,7 @@ def dropped_keys_condition(slot: Node) -> Condition | None:
 
 def _updated_record(snapshot: SlotSnapshot, old: RememberedNode | None) -> RememberedNode | None:
     """Return the record that the slot should have now."""
-    node = _own_node(snapshot)
+    node = slot_node(snapshot)
     if node is None or restore_patch(snapshot):
         return old
     is_ready = snapshot.power is PowerState.ON
@@ -167,9 +168,9 @@ def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode)
     labels, annotations = node.metadata.labels, dict(node.metadata.annotations)
     if names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR in annotations:
         annotations.pop(names.ANNOTATION_SCALE_DOWN_DISABLED, None)
-    # A key stays on the Node when it is removed from the spec. It must not be mistaken for a user's key then.
-    on_node = _checksums(node.metadata.labels, node.spec.taints)
-    from_spec = on_node & {*_spec_checksums(snapshot), *previous.from_spec}
+    # A taint stays on the Node when it is removed from the spec. It must not be mistaken for a user's taint then.
+    spec_taints = configured_metadata(snapshot.slot, snapshot.group).taints
+    from_spec = set(map(_checksum, node.spec.taints)) & {*map(_checksum, spec_taints), *previous.from_spec}
 
     settled_at = resources_settled_at(node)
     allocatable = {name: amount for name, amount in node.status.allocatable.items() if amount != "0"}
@@ -201,33 +202,34 @@ def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode)
         from_spec=sorted(from_spec),
         changing=sorted(changing),
     )
-    return _without_spec_keys(record.sanitized(), snapshot, from_spec).bounded()
+    return _without_spec_keys(record.sanitized(), snapshot, node, from_spec).bounded()
 
 
-def _without_spec_keys(record: RememberedNode, snapshot: SlotSnapshot, from_spec: set[int]) -> RememberedNode:
-    """Remove the keys whose checksum is in `from_spec`, and the taints that must be gone when the Node is usable."""
-    temporary = [
-        *snapshot.slot.spec.taints_to_remove,
-        *(snapshot.group.spec.node_readiness_taints if snapshot.group else ()),
-    ]
-    excluded = from_spec | _checksums((), temporary)
-    labels = {key: value for key, value in record.labels.items() if not _checksums([key], ()) & excluded}
-    taints = [taint for taint in record.taints if not _checksums((), [taint]) & excluded]
-    return record.model_copy(update={"labels": labels, "taints": taints})
+def _without_spec_keys(
+    record: RememberedNode, snapshot: SlotSnapshot, node: CoreNode, from_spec: set[int]
+) -> RememberedNode:
+    """Remove readiness taints, and the keys that a spec lists or has put on the Node. `from_spec` lists such taints."""
+    configured = configured_metadata(snapshot.slot, snapshot.group)
+    readiness_taints = snapshot.group.spec.node_readiness_taints if snapshot.group else ()
+    taints = from_spec | set(map(_checksum, (*configured.taints, *readiness_taints)))
+    labels = applied_keys(node, "labels") | configured.labels.keys()
+    annotations = applied_keys(node, "annotations") | configured.annotations.keys()
+    return record.model_copy(
+        update={
+            "labels": {key: value for key, value in record.labels.items() if key not in labels},
+            "annotations": {key: value for key, value in record.annotations.items() if key not in annotations},
+            "changing": [key for key in record.changing if key not in annotations],
+            "taints": [taint for taint in record.taints if _checksum(taint) not in taints],
+        }
+    )
 
 
-def _spec_checksums(snapshot: SlotSnapshot) -> set[int]:
-    slot, group = snapshot.slot, snapshot.group
-    from_group = _checksums(group.spec.node_labels, group.spec.node_taints) if group else set()
-    return from_group | _checksums(slot.spec.node_labels, slot.spec.node_taints)
+def _checksum(taint: Taint) -> int:
+    """Return a short, fixed-size stand-in for a taint's key and effect."""
+    return zlib.crc32(f"{taint.key}:{taint.effect}".encode())
 
 
-def _checksums(label_keys: Iterable[str], taints: Iterable[Taint]) -> set[int]:
-    """Return a short, fixed-size stand-in for each label key and each taint's key and effect."""
-    return {zlib.crc32(text.encode()) for text in (*label_keys, *(f"{taint.key}:{taint.effect}" for taint in taints))}
-
-
-def _own_node(snapshot: SlotSnapshot) -> CoreNode | None:
+def slot_node(snapshot: SlotSnapshot) -> CoreNode | None:
     """Return the slot's Node, unless it belongs to another slot."""
     return None if snapshot.identity.wrong_machine_message or snapshot.namespace_conflict else snapshot.node
 

@@ -13,14 +13,15 @@ from homelab_api import names, reserved_keys
 from homelab_api.core import CoreNode, Taint
 from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
 from homelab_api.meta import format_time
-from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.lifecycle.node.applied import metadata_changes
 from homelab_autoscaler.phase import (
     has_foreign_cordon,
     is_being_scaled_down,
     is_cordoned_by_operator,
     is_powered_off_taint,
 )
+from homelab_autoscaler.slot.configured_metadata import configured_metadata
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -49,20 +50,12 @@ def drain_taint_time(node: CoreNode) -> datetime | None:
 
 
 def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None, provider_id: str) -> JsonObject:
-    """Return a patch that adds the slot's labels and, if the Node has none, a providerID."""
-    labels = _changed_entries(node.metadata.labels, _desired_labels(node, slot, group))
-    patch: JsonObject = {"metadata": {"labels": labels}} if labels else {}
-    if _should_set_provider_id(node, node.spec.taints):
+    """Return a patch that applies the slot's labels and annotations and, if the Node has none, a providerID."""
+    patch = _without_empty({"metadata": _slot_metadata(node, slot, group)})
+    # A providerID is immutable. If the Node has the `uninitialized` taint, a cloud controller will set it.
+    if not node.spec.provider_id and all(taint.key != names.TAINT_UNINITIALIZED for taint in node.spec.taints):
         patch["spec"] = {"providerID": provider_id}
     return patch
-
-
-def _should_set_provider_id(node: CoreNode, taints: Iterable[Taint]) -> bool:
-    """Return whether the operator should set the Node's providerID, which is immutable once set.
-
-    If `taints` contains the `uninitialized` taint, a cloud controller will set the providerID instead.
-    """
-    return not node.spec.provider_id and all(taint.key != names.TAINT_UNINITIALIZED for taint in taints)
 
 
 def should_disable_scale_down(claim: NodeClaim | None, *, scheduled: bool) -> bool:
@@ -103,11 +96,10 @@ def _scale_down_annotations(node: CoreNode, *, disable: bool) -> dict[str, str |
 def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, scheduled: bool = False) -> JsonObject:
     """Return a patch that makes a booted Node available to its pool.
 
-    It adds the configured labels and taints and updates `scale-down-disabled` (see `should_disable_scale_down` for
-    `scheduled`). It removes the operator's own cordon, the draining and returning taints, the autoscaler's leftover
-    cordon and deletion taints, and the slot's `taintsToRemove`.
+    It applies the configured labels, annotations and taints, and updates `scale-down-disabled` (see
+    `should_disable_scale_down` for `scheduled`). It removes the operator's own cordon, the draining and returning
+    taints, and the autoscaler's leftover cordon and deletion taints.
     """
-    labels = _changed_entries(node.metadata.labels, _desired_labels(node, slot, group))
     annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, scheduled=scheduled))
     spec: JsonObject = {}
     if node.spec.unschedulable and not has_foreign_cordon(node):
@@ -117,10 +109,9 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     taints = _ready_taints(node, slot, group)
     if taints != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in taints]
-    if _should_set_provider_id(node, taints) and not _should_set_provider_id(node, node.spec.taints):
-        # This patch removes the taint that made `labels_and_provider_id_patch` skip the providerID.
-        spec["providerID"] = claim_provider_id(claim)
-    metadata = _without_empty({"labels": labels, "annotations": annotations})
+    metadata = _slot_metadata(node, slot, group)
+    if annotations:
+        metadata["annotations"] = metadata.get("annotations", {}) | annotations
     return _without_empty({"metadata": metadata, "spec": spec})
 
 
@@ -322,36 +313,20 @@ def foreign_namespace(node: CoreNode | None, slot: Node) -> str:
     return "" if namespace == slot.namespace else namespace
 
 
-def _desired_labels(node: CoreNode, slot: Node, group: Group | None) -> dict[str, str]:
+def _slot_metadata(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
+    """Return the changes for the configured labels and annotations, and for the labels that name the slot and pool."""
     if foreign_namespace(node, slot):
         return {}
-    configured = {**(group.spec.node_labels if group else {}), **slot.spec.node_labels}
-    return {
-        **{key: value for key, value in configured.items() if not reserved_keys.LABELS.is_reserved(key, value)},
-        names.LABEL_GROUP: slot.group,
-        names.LABEL_NODE: slot.name,
-        names.LABEL_NAMESPACE: slot.namespace,
-    }
-
-
-def _changed_entries(current: dict[str, str], desired: dict[str, str]) -> dict[str, str]:
-    return {key: value for key, value in desired.items() if current.get(key) != value}
+    own = {names.LABEL_GROUP: slot.group, names.LABEL_NODE: slot.name, names.LABEL_NAMESPACE: slot.namespace}
+    changes = metadata_changes(node, slot, group)
+    missing = {key: value for key, value in own.items() if node.metadata.labels.get(key) != value}
+    return _without_empty(changes | {"labels": changes.get("labels", {}) | missing})
 
 
 def _ready_taints(node: CoreNode, slot: Node, group: Group) -> list[Taint]:
     leftover_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING}
-    slot_removals = {
-        (taint.key, taint.effect)
-        for taint in slot.spec.taints_to_remove
-        if not reserved_keys.TAINTS_TO_REMOVE.is_reserved(taint.key, taint.value)
-    }
-    kept = [
-        taint
-        for taint in node.spec.taints
-        if taint.key not in leftover_keys and (taint.key, taint.effect) not in slot_removals
-    ]
-    configured = (*group.spec.node_taints, *slot.spec.node_taints)
-    return _merge_taints(kept, (t for t in configured if not reserved_keys.TAINTS.is_reserved(t.key, t.value)))
+    kept = [taint for taint in node.spec.taints if taint.key not in leftover_keys]
+    return _merge_taints(kept, configured_metadata(slot, group).taints)
 
 
 def _merge_taints(current: list[Taint], desired: Iterable[Taint]) -> list[Taint]:

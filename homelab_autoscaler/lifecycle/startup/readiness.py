@@ -29,6 +29,7 @@ from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_patch
 from homelab_autoscaler.lifecycle.node.patches import (
@@ -136,16 +137,18 @@ def check(
 def _label_node(
     deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim, *, can_retry: bool
 ) -> str:
-    """Add the pool's labels and the providerID. Return an error message, which is "" on success."""
+    """Apply the labels, annotations and providerID. Return an error message, which is "" on success."""
     if deps.protection_reason(snapshot):
         node = (
             mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node) or node
         )  # This may end the protection.
     patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
-    return _patch_node(deps, node, patch, can_retry=can_retry)[1]
+    return _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)[1]
 
 
-def _patch_node(deps: Dependencies, node: CoreNode, patch: JsonObject, *, can_retry: bool) -> tuple[CoreNode, str]:
+def _patch_node(
+    deps: Dependencies, slot: Node, node: CoreNode, patch: JsonObject, *, can_retry: bool
+) -> tuple[CoreNode, str]:
     """Patch the Node. Return the Node and an error message, which is "" on success.
 
     While `can_retry` is set, a transient error is raised so that the next step retries. After the timeout it is
@@ -153,6 +156,7 @@ def _patch_node(deps: Dependencies, node: CoreNode, patch: JsonObject, *, can_re
     """
     patched, error = deps.node_writer.try_apply(node, patch)
     if error is None:
+        report_applied(deps.recorder, slot, node, patched)
         return patched, ""
     if can_retry and not error.refused:
         raise error
@@ -230,11 +234,11 @@ def _open_gate(
     if not is_usable or not _is_ready_condition_current(deps, node, fresh_claim, snapshot.now):
         return retry_at, ""
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
-    node, _ = _patch_node(deps, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
+    node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(
         node, snapshot.slot, group, fresh_claim, scheduled=deps.schedules.requires_machine(snapshot.slot)
     )
-    node, patch_error = _patch_node(deps, node, patch, can_retry=can_retry)
+    node, patch_error = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
     if patch_error or unusable_reason(node, group.spec.node_readiness_taints) is not None:
         return retry_at, patch_error
     if reason := deps.node_writer.protection_reason(node):

@@ -26,7 +26,7 @@ TRUSTED = "node-restriction.kubernetes.io/trusted"
 GREEDY = {
     "nodeLabels": {"rack": "a"},
     "nodeTaints": [{"key": "evict", "effect": "NoExecute"}],
-    "taintsToRemove": [{"key": "CriticalAddonsOnly", "effect": "NoSchedule"}],
+    "nodeAnnotations": {"note": "a"},
     "killIfCommands": ["steam"],
     "allowControlPlane": True,
 }
@@ -63,7 +63,7 @@ def reclaim(cluster):
 def test_slot_claim_and_reclaim_write_nothing_to_a_protected_node(cluster, labels, options):
     configure(cluster, **{"allow_control_plane": False} | options)
     cluster.create_namespace(names.AGENT_NAMESPACE)
-    cluster.add_machine(on=True, create_slot=False, boot_seconds=3, taints=tuple(GREEDY["taintsToRemove"]))
+    cluster.add_machine(on=True, create_slot=False, boot_seconds=3)
     cluster.until("registered", cluster.node)
     edit_node(cluster, metadata={"labels": labels})
     cluster.create_pod("etcd")
@@ -134,21 +134,6 @@ def test_cluster_api_backend_keeps_a_protected_node_and_ignores_a_forged_record(
         assert cluster.kinds.machine in cluster.capi_objects()
         assert taint_keys(cluster.web_node) == {foreign["key"], ROLE}
         assert operator_writes_to(cluster, Pod, "etcd") == []
-
-
-@pytest.mark.requirement("SEC-405")
-@pytest.mark.parametrize(
-    ("slot", "group"),
-    [({"taintsToRemove": [ROLE_TAINT]}, {}), ({}, {"nodeLabels": {TRUSTED: "true"}})],
-    ids=["slot", "group"],
-)
-def test_stored_object_with_a_reserved_key_makes_the_slot_invalid(cluster, slot, group):
-    cluster.apply_group(**group)
-    cluster.add_machine(slot=slot)
-    cluster.create_manual_claim("mine")
-    cluster.run(10)
-    assert cluster.condition(cluster.slot(), SlotCondition.INVALID_SLOT).reason == "ReservedKey"
-    assert job_commands(cluster) == []
 
 
 @pytest.mark.requirement("SEC-407")

@@ -84,16 +84,6 @@ def test_claim_fails_and_names_taint_if_cloud_controller_never_initializes_node(
     cluster.until("off", lambda: cluster.power() == "off")
 
 
-def test_slot_that_removes_uninitialized_taint_gets_operator_provider_id(cluster):
-    removed = {"key": UNINITIALIZED_TAINT["key"], "effect": "NoSchedule"}
-    cluster.add_machine(taints=(UNINITIALIZED_TAINT,), slot={"taintsToRemove": [removed]})
-    claim = cluster.claim_and_wait_until_ready()
-    node = cluster.node()
-    assert node.spec.provider_id == f"homelab://lab/m/{claim.uid}"
-    assert all(taint.key != UNINITIALIZED_TAINT["key"] for taint in node.spec.taints)
-    assert [instance.id for instance in cluster.provider()[0].view("pool").instances] == [node.spec.provider_id]
-
-
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-28")
 def test_startup_waits_while_node_network_is_unavailable(cluster):

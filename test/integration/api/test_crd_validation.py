@@ -61,7 +61,7 @@ INVALID_CASES = [
     (NODES, "w1", {"nodeCapacity": {"cpu": -16}}, "spec.nodeCapacity", '"-16"', '"500m"'),
     (NODES, "w1", {"nodeCapacity": {"cpu": "-1m"}}, "spec.nodeCapacity", '"-1m"', '"500m"'),
     (NODES, "w1", {"nodeAnnotations": {"my note": ""}}, "spec.nodeAnnotations", '"my note"', "DOMAIN/NAME"),
-    (NODES, "w1", {"nodeAnnotations": dict.fromkeys("ab", "x" * 2**17)}, "spec.nodeAnnotations", "256 KiB", "shorten"),
+    (NODES, "w1", {"nodeAnnotations": dict.fromkeys("ab", "x" * 2**16)}, "spec.nodeAnnotations", "128 KiB", "shorten"),
     (GROUPS, "w1", {"scaleDownUnneededTime": "10"}, "spec.scaleDownUnneededTime", '"10"', "90s or 12m10s"),
     (GROUPS, "w1", {"scaleDownUnneededTime": 10}, "spec.scaleDownUnneededTime", '"10"', "90s or 12m10s"),
     (GROUPS, "w1", {"drain": {"timeout": "5 minutes"}}, "spec.drain.timeout", '"5 minutes"', "90s or 12m10s"),

@@ -100,14 +100,6 @@ def test_pressure_taints_do_not_make_node_unusable(taint_name):
     assert is_usable(node(taints=[{"key": f"node.kubernetes.io/{taint_name}", "effect": "NoSchedule"}]), [CILIUM])
 
 
-def test_gate_ignores_builtin_taint_it_will_remove_but_not_readiness_taint():
-    taint = Taint(key="node.cloudprovider.kubernetes.io/uninitialized", effect="NoSchedule")
-    tainted = node(taints=[taint.to_json() | {"value": "true"}])
-    assert unusable_reason(tainted, [], ignored_taints=[taint]) is None
-    assert unusable_reason(tainted, [], ignored_taints=[taint.model_copy(update={"effect": "NoExecute"})]) is not None
-    assert unusable_reason(node(taints=[CILIUM.to_json()]), [CILIUM], ignored_taints=[CILIUM]) is not None
-
-
 @pytest.mark.requirement("STATE-50")
 def test_only_readiness_taints_of_pool_count():
     other = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}

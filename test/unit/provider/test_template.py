@@ -109,10 +109,36 @@ def test_template_has_permanent_taints_but_not_transient_ones(make_slot):
     }
 
 
-def test_taints_removed_at_startup_are_excluded(make_slot):
-    slot = make_slot("a", taintsToRemove=[{"key": "booting", "effect": "NoSchedule"}])
-    tainted_group = group(nodeTaints=[{"key": "booting", "effect": "NoSchedule"}])
-    assert taints_of(template_node(tainted_group, [slot], [])) == set()
+def test_taints_to_remove_match_by_key_and_do_not_override_node_taints(make_slot):
+    booting, both = ({"key": key, "effect": "NoSchedule"} for key in ("booting", "both"))
+    removed = [booting | {"effect": "NoExecute", "value": "other"}, both]
+    slot = remembering(make_slot, "a", {"taints": [booting, both]}, taintsToRemove=removed, nodeTaints=[both])
+    node = template_node(group(template={"taints": [booting]}), [slot], [])
+    assert taints_of(node) == {("both", "", "NoSchedule")}
+
+
+@pytest.mark.requirement("NODEMETA-16")
+def test_template_has_only_the_configured_keys_that_all_slots_agree_on(make_slot):
+    agreed = {"site": "home", "kubectl.kubernetes.io/x": ""}
+    slots = [
+        remembering(make_slot, "a", {}, nodeLabels={"zone": "attic"}, nodeAnnotations=agreed),
+        make_slot("b", nodeLabels={"tier": "silver"}, nodeAnnotations=agreed | {"serial": "2"}),
+        make_slot("paused", nodeLabels={"disk": "hdd"}, paused=True),
+    ]
+    labels = {"tier": "gold", "disk": "ssd", "node.kubernetes.io/role": "a"}
+    metadata = template_node(group(nodeLabels=labels), slots, []).metadata
+    assert {key: value for key, value in metadata.labels.items() if key in {"zone", *labels}} == {"disk": "ssd"}
+    assert metadata.annotations == {"site": "home"}
+
+
+@pytest.mark.requirement("NODEMETA-11")
+def test_node_capacity_overrides_only_the_listed_resources_of_its_own_node(make_slot):
+    reported = {"allocatable": {"cpu": "4", "memory": "8Gi", "pods": "60"}}
+    slot = remembering(make_slot, "a", reported, nodeCapacity={"cpu": 16})
+    status = template_node(group(), [slot], []).status
+    assert amounts(status.allocatable) == amounts(status.capacity) == {"cpu": "16", "memory": "8Gi", "pods": "60"}
+    node = template_node(group(), [slot, remembering(make_slot, "b", reported)], [])
+    assert node.status.allocatable["cpu"].string == "4"
 
 
 def test_the_template_is_ready_and_schedulable():
@@ -166,7 +192,7 @@ def test_remembered_nodes_supply_what_the_specs_leave_out(make_slot):
     big = {"architecture": "arm64", "labels": {"gpu": "yes", "rack": "1"}, "allocatable": shared | {"memory": "9Gi"}}
     slots = [
         remembering(make_slot, "a", big | {"taints": taints}),
-        remembering(make_slot, "b", {"allocatable": shared | {"memory": "4Gi"}}, nodeLabels={"gpu": "yes"}),
+        remembering(make_slot, "b", {"allocatable": shared | {"memory": "4Gi"}, "labels": {"gpu": "yes"}}),
         remembering(make_slot, "paused", {"allocatable": {"cpu": "1"}}, paused=True),
         make_slot("never-booted"),
     ]

@@ -86,12 +86,14 @@ class ForeignMetadataPreserved(Monitor):
             return
         yield from self._check_metadata(entry, entry.before, entry.after)
         if entry.kind == "node":
-            yield from self._check_node(entry, entry.before, entry.after, state)
+            yield from self._check_node(entry, entry.before, entry.after)
         if entry.kind == "slot":
             yield from self._check_lock(entry, entry.before, entry.after, state)
 
     def _check_metadata(self, entry: ObjectChange, before: JsonObject, after: JsonObject) -> Iterator[str]:
-        for field in ("annotations", "labels"):
+        records = {"annotations": names.ANNOTATION_APPLIED_ANNOTATIONS, "labels": names.ANNOTATION_APPLIED_LABELS}
+        for field, record in records.items():
+            applied = annotations(before).get(record, "").split(",")
             previous = before["metadata"].get(field) or {}
             removed = previous.keys() - (after["metadata"].get(field) or {}).keys()
             scale_down_keys = (
@@ -99,7 +101,7 @@ class ForeignMetadataPreserved(Monitor):
                 if names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR in previous
                 else set()
             )
-            removable = scale_down_keys | {*_RECLAIM_REQUEST, names.LABEL_RECLAIM_AGENT}
+            removable = scale_down_keys | {*_RECLAIM_REQUEST, names.LABEL_RECLAIM_AGENT, *applied}
             foreign = [key for key in removed if not key.startswith(_OUR_PREFIXES) and key not in removable]
             if foreign:
                 yield f"{field} {foreign} of {entry.kind} {entry.name} removed"
@@ -110,9 +112,7 @@ class ForeignMetadataPreserved(Monitor):
         if foreign:
             yield f"finalizers {foreign} of {entry.kind} {entry.name} removed"
 
-    def _check_node(
-        self, entry: ObjectChange, before: JsonObject, after: JsonObject, state: ReplayState
-    ) -> Iterator[str]:
+    def _check_node(self, entry: ObjectChange, before: JsonObject, after: JsonObject) -> Iterator[str]:
         uncordoned = before["spec"].get("unschedulable") and not after["spec"].get("unschedulable")
         # Kubernetes adds its taint after a cordon, so this order means that Cluster Autoscaler set the cordon.
         order = (names.TAINT_TO_BE_DELETED, names.TAINT_UNSCHEDULABLE)
@@ -121,11 +121,9 @@ class ForeignMetadataPreserved(Monitor):
         )
         if uncordoned and names.ANNOTATION_CORDONED_BY not in annotations(before) and not by_autoscaler:
             yield f"node {entry.name} was uncordoned, but another client had cordoned it"
-        slot = next((s for s in state.all("slot") if s["spec"]["kubernetesNodeName"] == entry.name), None)
-        removable = {taint["key"] for taint in (slot["spec"].get("taintsToRemove") or [])} if slot else set()
         kept = {(taint["key"], taint["effect"]) for taint in after["spec"].get("taints") or []}
         for taint in before["spec"].get("taints") or []:
-            if (taint["key"], taint["effect"]) not in kept and taint["key"] not in _OUR_TAINTS | removable:
+            if (taint["key"], taint["effect"]) not in kept and taint["key"] not in _OUR_TAINTS:
                 yield f"taint {taint['key']} of node {entry.name} removed"
 
     def _check_lock(

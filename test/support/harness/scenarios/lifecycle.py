@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from homelab_api import names
 from homelab_api.core import CoreNode, CSINode
-from homelab_api.v2alpha1 import Call
+from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
@@ -92,6 +92,33 @@ def node_metadata(pool: PoolClient, machine: str) -> None:
     node = pool.client.get(CoreNode, name).to_json()
     assert node["spec"]["taints"] == taints
     assert all(entries.items() <= node["metadata"][kind].items() for kind, entries in metadata.items())
+    shutdown(pool, machine)
+
+
+def configured_metadata(pool: PoolClient, machine: str) -> None:
+    """A running node gets the slot's keys, keeps them after a manual change, and loses one that the slot drops."""
+    name = f"node-{machine}"
+
+    def wait_for(rack: str | None, note: str | None) -> None:
+        def matches() -> bool:
+            metadata = pool.client.get(CoreNode, name).metadata
+            return (metadata.labels.get("rack"), metadata.annotations.get("note")) == (rack, note)
+
+        pool.until(f"the node has rack={rack} and note={note}", matches)
+
+    def change_slot(**spec: Any) -> None:
+        pool.client.patch(Node, machine, pool.namespace, MergePatch({"spec": spec}))
+
+    change_slot(nodeLabels={"rack": "1"}, nodeAnnotations={"note": "a"})
+    wait_for("1", "a")
+    pool.client.patch(CoreNode, name, None, MergePatch({"metadata": {"labels": {"rack": "2"}}}))
+    wait_for("1", "a")
+    change_slot(nodeLabels=None)
+    wait_for(None, "a")
+    shutdown(pool, machine)
+    wait_until_off(pool, machine)
+    boot(pool, machine)
+    wait_for(None, "a")
     shutdown(pool, machine)
 
 
@@ -278,6 +305,7 @@ LIFECYCLE_SCENARIOS = (
     ),
     Scenario(startup_job_fails_three_times, slot={"startup": "fails"}, settings={"power_off_wait": 0.5}, rounds=3),
     Scenario(node_metadata, before=boot, rounds=2),
+    Scenario(configured_metadata, before=boot, rounds=2),
     Scenario(manual_request_renewed, slot={"startup": "fails"}, rounds=3, virtual_only=True),
     Scenario(slot_deletion, before=boot),
     Scenario(

@@ -1,7 +1,6 @@
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.lifecycle.node.patches import (
     cleanup_patch,
     drain_patch,
@@ -56,19 +55,19 @@ def test_undrain_patch_keeps_foreign_taints_and_cordon(make):
 @pytest.mark.requirement("CLAIM-154")
 def test_ready_patch_applies_pool_settings_and_removes_autoscaler_taint(make):
     group = make.group(nodeLabels={"tier": "lab"}, nodeTaints=[{"key": "lab", "effect": "NoSchedule"}])
-    slot = make.slot(spec={"taintsToRemove": [{"key": "boot", "effect": "NoSchedule"}]})
+    slot = make.slot(spec={"taintsToRemove": [{"key": "keep", "effect": "NoExecute"}]})
     node = make.node(
         cordoned=True,
         taints=[
             {"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"},
-            {"key": "boot", "effect": "NoSchedule"},
             {"key": "keep", "effect": "NoExecute"},
         ],
         annotations={names.ANNOTATION_CORDONED_BY: "drain"},
     )
     patch = ready_patch(node, slot, group, make.claim(phase="booting"))
     assert patch["metadata"]["labels"] == {"tier": "lab", **READY_LABELS}
-    assert patch["metadata"]["annotations"] == {names.ANNOTATION_CORDONED_BY: None}
+    annotations = {names.ANNOTATION_CORDONED_BY: None, names.ANNOTATION_APPLIED_LABELS: "tier"}
+    assert patch["metadata"]["annotations"] == annotations
     assert patch["spec"]["unschedulable"] is None
     assert patch["spec"]["taints"] == [
         {"key": "keep", "effect": "NoExecute"},
@@ -140,13 +139,6 @@ def test_provider_id_is_left_to_cloud_controller_for_uninitialized_node(make):
     uninitialized_taint = {"key": names.TAINT_UNINITIALIZED, "effect": "NoSchedule", "value": "true"}
     node = make.node(labels=READY_LABELS, taints=[uninitialized_taint])
     assert labels_and_provider_id_patch(node, make.slot(), make.group(), "homelab://x") == {}
-
-
-def test_removing_uninitialized_taint_sets_provider_id_in_same_patch(make):
-    uninitialized_taint = {"key": names.TAINT_UNINITIALIZED, "effect": "NoSchedule"}
-    slot, claim = make.slot(spec={"taintsToRemove": [uninitialized_taint]}), make.claim()
-    patch = ready_patch(make.node(labels=READY_LABELS, taints=[uninitialized_taint]), slot, make.group(), claim)
-    assert patch == {"spec": {"taints": [], "providerID": claim_provider_id(claim)}}
 
 
 def test_draining_taint_with_future_time_is_rewritten(make):

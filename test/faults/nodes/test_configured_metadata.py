@@ -1,0 +1,188 @@
+"""The operator keeps `nodeLabels` and `nodeAnnotations` on a node, and compares `nodeCapacity` with it."""
+
+from dataclasses import replace
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.queries import is_off_and_idle, job_commands, operator_writes_to
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+ZONE, SERIAL = "topology.kubernetes.io/zone", "example.com/serial"
+LABELS_RECORD = "infra.homecluster.dev/applied-node-labels"
+ANNOTATIONS_RECORD = "infra.homecluster.dev/applied-node-annotations"
+SPEC = {"nodeLabels": {ZONE: "attic", "rack": "1"}, "nodeAnnotations": {SERIAL: "A 1"}}
+DROPPED = {"nodeLabels": None, "nodeAnnotations": None}
+APPLIED = {ZONE: "attic", "rack": "1", SERIAL: "A 1", LABELS_RECORD: f"rack,{ZONE}", ANNOTATIONS_RECORD: SERIAL}
+
+
+def edit_node(cluster, **metadata):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": metadata}))
+
+
+def edit_slot(cluster, **spec):
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": spec}))
+
+
+def on_node(cluster, keys=APPLIED):
+    metadata = cluster.node().metadata
+    return {key: value for key, value in (metadata.labels | metadata.annotations).items() if key in keys}
+
+
+def boot(cluster, **spec):
+    cluster.add_machine(boot_seconds=3, slot=spec)
+    return cluster.claim_and_wait_until_ready()
+
+
+def power_off(cluster, claim, **expected):
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster, **expected), step=5)
+
+
+def events(cluster, reason):
+    return cluster.reasons("m").count(reason)
+
+
+@pytest.mark.requirement("NODEMETA-14")
+def test_gate_applies_the_keys_before_it_uncordons_a_kept_node(cluster):
+    cluster.apply_group(nodeObjects="Keep")
+    power_off(cluster, boot(cluster), expect_node_deleted=False)
+    assert cluster.node().spec.unschedulable
+    del cluster.operator.reconcilers["node-memory"]
+    edit_slot(cluster, **SPEC)
+    cluster.create_claim()
+    cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable)
+    assert on_node(cluster) == APPLIED
+    assert events(cluster, "NodeLabelsApplied") == 1
+
+
+@pytest.mark.requirement("NODEMETA-14")
+@pytest.mark.parametrize("state", ["running", "frozen", "reclaimed"])
+def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
+    cluster.apply_group(nodeObjects="Keep")
+    boot(cluster, **SPEC)
+    if state == "frozen":
+        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "work"})
+    if state == "reclaimed":
+        cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
+    cluster.run(5)
+    edit_node(cluster, labels={ZONE: "cellar", "rack": None, "mine": "a"}, annotations={SERIAL: None, "note": "b"})
+    cluster.run(1)
+    assert on_node(cluster) == APPLIED
+    edit_slot(cluster, **DROPPED)
+    cluster.run(1)
+    assert on_node(cluster, [*APPLIED, "mine", "note"]) == {"mine": "a", "note": "b"}
+    assert events(cluster, "NodeLabelsApplied") == 3
+    assert job_commands(cluster) == ["on"]
+
+
+def test_matching_node_is_not_written_again(cluster):
+    boot(cluster, **SPEC)
+    since = cluster.writes()[-1].revision
+    cluster.restart()
+    cluster.run(10)
+    assert operator_writes_to(cluster, CoreNode, "node-m", since) == []
+
+
+def test_dry_run_changes_no_keys(cluster):
+    boot(cluster, **SPEC)
+    cluster.assembly = replace(cluster.assembly, dry_run=True)
+    cluster.restart()
+    edit_slot(cluster, **DROPPED)
+    cluster.run(10)
+    assert on_node(cluster) == APPLIED
+
+
+@pytest.mark.requirement("NODEMETA-6")
+@pytest.mark.parametrize("dropped_while", ["on", "off"])
+def test_dropped_key_is_not_restored_on_a_new_node(cluster, dropped_while):
+    claim = boot(cluster, **SPEC)
+    if dropped_while == "on":
+        edit_slot(cluster, **DROPPED)
+    power_off(cluster, claim)
+    edit_slot(cluster, **DROPPED)
+    cluster.claim_and_wait_until_ready()
+    assert on_node(cluster) == {}
+
+
+@pytest.mark.requirement("NODEMETA-15")
+def test_record_removes_the_keys_of_another_installation_but_no_reserved_key(cluster):
+    boot(cluster)
+    cluster.kill_operator()
+    labels = {"node-restriction.kubernetes.io/trusted": "true", "kubernetes.io/hostname": "node-m"}
+    annotations = {names.ANNOTATION_SCALE_DOWN_DISABLED: "true"}
+    records = {
+        LABELS_RECORD: ",".join(["rack", "", "absent", names.LABEL_NAMESPACE, *labels]),
+        ANNOTATIONS_RECORD: ",".join([SERIAL, *annotations]),
+    }
+    edit_node(cluster, labels=labels | {"rack": "1"}, annotations=annotations | records | {SERIAL: "A 1"})
+    cluster.start()
+    cluster.run(5)
+    expected = labels | annotations | {names.LABEL_NAMESPACE: NAMESPACE}
+    assert on_node(cluster, APPLIED | expected) == expected
+    assert "rack" not in cluster.slot().metadata.annotations[names.ANNOTATION_REMEMBERED_NODE]
+
+
+def test_labels_of_a_missing_group_stay_until_the_group_drops_them(cluster):
+    cluster.apply_group(nodeLabels={"tier": "gold"})
+    boot(cluster)
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "other"}}}))
+    cluster.run(1)
+    assert on_node(cluster, ["tier"]) == {"tier": "gold"}
+    cluster.apply_group("other")
+    cluster.run(1)
+    assert on_node(cluster, ["tier"]) == {}
+
+
+@pytest.mark.requirement("SEC-405")
+def test_stored_reserved_keys_are_skipped_with_one_warning(cluster):
+    cluster.apply_group(nodeLabels={"node-restriction.kubernetes.io/trusted": "true"})
+    claim = boot(
+        cluster,
+        nodeLabels={"node.kubernetes.io/role": "a", "rack": "1"},
+        nodeAnnotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"},
+        nodeTaints=[{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}],
+    )
+    keys = ["node-restriction.kubernetes.io/trusted", "node.kubernetes.io/role", names.ANNOTATION_RECLAIM_REQUESTED]
+    assert on_node(cluster, [*keys, "rack"]) == {"rack": "1"}
+    assert cluster.node().spec.taints == []
+    message = cluster.condition(cluster.slot(), SlotCondition.NODE_METADATA_SKIPPED).message
+    assert f'Group "pool" spec.nodeLabels: "{keys[0]}" is reserved: use your own domain' in message
+    assert "4 entries" in message
+    power_off(cluster, claim)
+    assert events(cluster, "NodeMetadataSkipped") == 1
+    assert job_commands(cluster) == ["on", "off"]
+
+
+def test_taints_to_remove_stay_on_the_node(cluster):
+    taint = {"key": "booting", "effect": "NoSchedule"}
+    cluster.add_machine(boot_seconds=3, taints=(taint,), slot={"taintsToRemove": [taint]})
+    cluster.claim_and_wait_until_ready()
+    assert [entry.to_json() for entry in cluster.node().spec.taints] == [taint]
+
+
+@pytest.mark.requirement("NODEMETA-17")
+def test_capacity_mismatch_is_reported_once_and_only_above_five_percent(cluster):
+    def mismatch():
+        return cluster.condition(cluster.slot(), SlotCondition.NODE_CAPACITY_MISMATCH)
+
+    boot(cluster, nodeCapacity={"cpu": 4, "nvidia.com/gpu": 1})
+    for cpu, is_reported in (("3800m", False), ("4200m", False), ("4201m", True)):
+        cluster.change_node_spec("m", allocatable={"cpu": cpu})
+        cluster.client.patch_status(cluster.node(), {"allocatable": {"cpu": cpu}})
+        cluster.run(1)
+        assert (mismatch() is not None) == is_reported
+    assert "more than 5%: cpu (slot: 4, node: 4201m). " in mismatch().message
+    cluster.restart()
+    cluster.run(30)
+    assert events(cluster, "NodeCapacityMismatch") == 1
+    cluster.until("the GPU is overdue", lambda: "nvidia.com/gpu (slot: 1, node: 0)" in mismatch().message, step=60)
+    edit_slot(cluster, nodeCapacity=None)
+    cluster.run(1)
+    assert mismatch() is None
+    assert job_commands(cluster) == ["on"]
