@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.queries import is_off_and_idle, job_commands, operator_writes_to
+from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -53,10 +54,10 @@ def test_gate_applies_the_keys_before_it_uncordons_a_kept_node(cluster):
     cluster.apply_group(nodeObjects="Keep")
     power_off(cluster, boot(cluster), expect_node_deleted=False)
     assert cluster.node().spec.unschedulable
-    del cluster.operator.reconcilers["node-memory"]
-    edit_slot(cluster, **SPEC)
-    cluster.create_claim()
-    cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable)
+    with memory_controller_stalled(cluster):
+        edit_slot(cluster, **SPEC)
+        cluster.create_claim()
+        cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable)
     assert on_node(cluster) == APPLIED
     assert events(cluster, "NodeLabelsApplied") == 1
 
@@ -171,13 +172,14 @@ def test_capacity_mismatch_is_reported_once_and_only_above_five_percent(cluster)
     def mismatch():
         return cluster.condition(cluster.slot(), SlotCondition.NODE_CAPACITY_MISMATCH)
 
-    boot(cluster, nodeCapacity={"cpu": 4, "nvidia.com/gpu": 1})
-    for cpu, is_reported in (("3800m", False), ("4200m", False), ("4201m", True)):
-        cluster.change_node_spec("m", allocatable={"cpu": cpu})
-        cluster.client.patch_status(cluster.node(), {"allocatable": {"cpu": cpu}})
+    cluster.add_machine(boot_seconds=3)
+    cluster.change_node_spec("m", allocatable={"cpu": "4200m", "memory": "1Gi"})
+    cluster.claim_and_wait_until_ready()
+    for cpu, is_reported in ((4, False), ("4421m", False), ("3999m", True)):
+        edit_slot(cluster, nodeCapacity={"cpu": cpu, "nvidia.com/gpu": 1})
         cluster.run(1)
         assert (mismatch() is not None) == is_reported
-    assert "more than 5%: cpu (slot: 4, node: 4201m). " in mismatch().message
+    assert "more than 5%: cpu (slot: 3999m, node: 4200m). " in mismatch().message
     cluster.restart()
     cluster.run(30)
     assert events(cluster, "NodeCapacityMismatch") == 1

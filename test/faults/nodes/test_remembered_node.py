@@ -1,19 +1,18 @@
 """A machine keeps its labels, taints and annotations although its Node object is deleted at power-off."""
 
 import json
-from contextlib import contextmanager
-from types import SimpleNamespace
 
 import pytest
 from virtual.cluster import NAMESPACE
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.queries import is_off_and_idle, operator_writes_to
+from virtual.stalling import memory_controller_stalled
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node, SlotCondition
 from homelab_autoscaler.provider.template import template_node
-from homelab_autoscaler.runtime import ForbiddenError, MergePatch, Result
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode
 
 IDS = ("4c4c4544-0042-3510-8052-b4c04f4d4e31", "0123456789abcdef0123456789abcdef")
@@ -63,14 +62,6 @@ def power_off(cluster):
 def power_cycle(cluster):
     power_off(cluster)
     cluster.claim_and_wait_until_ready()
-
-
-@contextmanager
-def memory_controller_stalled(cluster):
-    reconcilers = cluster.operator.reconcilers
-    original, reconcilers["node-memory"] = reconcilers["node-memory"], SimpleNamespace(reconcile=lambda _: Result())
-    yield
-    reconcilers["node-memory"] = original
 
 
 @pytest.mark.requirement("NODEMETA-1", "NODEMETA-2")

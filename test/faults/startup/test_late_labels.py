@@ -2,6 +2,7 @@
 
 import pytest
 from virtual.autoscaler import VirtualAutoscaler
+from virtual.stalling import memory_controller_stalled
 
 from homelab_api.core import Pod
 from homelab_simulation.autoscaler.options import AutoscalerOptions, Generation
@@ -24,7 +25,8 @@ def test_one_pending_pod_boots_one_machine_if_startup_job_outlasts_the_boot(clus
     cluster.client.create_json(Pod, pod, "lab")
     autoscaler = VirtualAutoscaler(cluster, AutoscalerOptions(generation=generation))
 
-    autoscaler.until("the pod is scheduled", lambda: cluster.get(Pod, "work").spec.node_name)
+    with memory_controller_stalled(cluster):
+        autoscaler.until("the pod is scheduled", lambda: cluster.get(Pod, "work").spec.node_name)
 
     assert sorted(cluster.commands(name) for name in "ab") == [[], ["on"]]
     assert [entry.text for entry in autoscaler.journal("ScaledUp")] == ["+1"]
