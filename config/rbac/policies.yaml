@@ -427,6 +427,9 @@ spec:
     expression: '(variables.oldAnnotations == variables.newAnnotations ? [] : variables.newAnnotations.filter(key,
       !(key in variables.oldAnnotations) || variables.oldAnnotations[key] != variables.newAnnotations[key]) + variables.oldAnnotations.filter(key,
       !(key in variables.newAnnotations)))'
+  - name: appliedLabels
+    expression: '''infra.homecluster.dev/applied-node-labels'' in variables.oldAnnotations ? variables.oldAnnotations[''infra.homecluster.dev/applied-node-labels''].split('','')
+      : []'
   - name: oldTaints
     expression: '(has(variables.old.spec.taints) ? variables.old.spec.taints : [])'
   - name: newTaints
@@ -464,34 +467,43 @@ spec:
       : []).filter(c, c.type != ''Suspended''))'
     message: the operator can change only the condition Suspended in the status of a node
     reason: Forbidden
-  - expression: request.operation == 'DELETE' || (variables.labels.all(key, key == '5spot.finos.org/reclaim-agent'
-      || key in variables.newLabels && !(key in ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master',
-      'node-role.kubernetes.io/controlplane', 'node-role.kubernetes.io/etcd', 'node-role.kubernetes.io/arbiter'])
-      && (!key.contains('node-restriction.kubernetes.io/') || key in ['node-restriction.kubernetes.io/homelab-namespace',
+  - expression: request.operation == 'DELETE' || (variables.labels.all(key, key in variables.newLabels || key ==
+      '5spot.finos.org/reclaim-agent' || key in variables.appliedLabels && !(key in ['node-role.kubernetes.io/control-plane',
+      'node-role.kubernetes.io/master', 'node-role.kubernetes.io/controlplane', 'node-role.kubernetes.io/etcd',
+      'node-role.kubernetes.io/arbiter', 'etcd.k3s.cattle.io/node-name', 'etcd.rke2.cattle.io/node-name', 'node-role.kubernetes.io/controller',
+      'node.kubernetes.io/microk8s-controlplane'] || (key + '=' + variables.oldLabels[key]) in ['k8sd.io/role=control-plane',
+      'kubernetes.io/role=master', 'node.k0sproject.io/role=control-plane', 'node.kubernetes.io/controller=true']
+      || key.matches('^((infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org|cluster-autoscaler[.]kubernetes[.]io|kubernetes[.]io|beta[.]kubernetes[.]io|node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*|.*node-restriction[.]kubernetes[.]io/.*)$')
+      && !key.matches('^(topology[.]kubernetes[.]io/zone|topology[.]kubernetes[.]io/region)$'))))
+    message: the operator can remove only the labels that it has applied
+    reason: Forbidden
+  - expression: request.operation == 'DELETE' || (variables.labels.all(key, !(key in ['node-role.kubernetes.io/control-plane',
+      'node-role.kubernetes.io/master', 'node-role.kubernetes.io/controlplane', 'node-role.kubernetes.io/etcd',
+      'node-role.kubernetes.io/arbiter']) && (!key.contains('node-restriction.kubernetes.io/') || key in ['node-restriction.kubernetes.io/homelab-namespace',
       'node-restriction.kubernetes.io/homelab-worker'])))
-    message: the operator cannot remove labels, or set control plane roles or other node-restriction.kubernetes.io
-      labels
+    message: the operator cannot set control plane roles or other node-restriction.kubernetes.io labels
     reason: Forbidden
   - expression: request.operation == 'DELETE' || ((variables.addedTaints + variables.removedTaints).all(key, !(key
       in ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master', 'node-role.kubernetes.io/controlplane',
-      'node-role.kubernetes.io/etcd', 'node-role.kubernetes.io/arbiter']) && !key.startsWith('node.kubernetes.io/')))
+      'node-role.kubernetes.io/etcd', 'node-role.kubernetes.io/arbiter']) && (!key.startsWith('node.kubernetes.io/')
+      || key == 'node.kubernetes.io/role')))
     message: the operator cannot add or remove control plane taints or taints in node.kubernetes.io
     reason: Forbidden
   - expression: 'request.operation == ''DELETE'' || (!variables.isProtected || has(variables.new.spec.providerID)
       == has(variables.old.spec.providerID) && (!has(variables.new.spec.providerID) || variables.new.spec.providerID
-      == variables.old.spec.providerID) && variables.labels.all(key, !(key in variables.newLabels)) && variables.annotations.all(key,
-      !(key in variables.newAnnotations) && (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'')))
-      && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, (key.startsWith(''infra.homecluster.dev/'')
-      || key.startsWith(''5spot.finos.org/'')) || key in [''ToBeDeletedByClusterAutoscaler'', ''DeletionCandidateOfClusterAutoscaler'']
-      || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"''
-      + key + ''"'')) && ((has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) ==
-      (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable : false) || (has(variables.old.spec.unschedulable)
-      ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by'' in variables.oldAnnotations
-      || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler''))) && ((has(variables.new.status.conditions)
-      ? variables.new.status.conditions : []) == (has(variables.old.status.conditions) ? variables.old.status.conditions
-      : []) || (has(variables.old.status.conditions) ? variables.old.status.conditions : []).exists(c, c.type ==
-      ''Suspended'' && c.status != ''False'') && !(has(variables.new.status.conditions) ? variables.new.status.conditions
-      : []).exists(c, c.type == ''Suspended'' && c.status != ''False'')))'
+      == variables.old.spec.providerID) && variables.labels.all(key, !(key in variables.newLabels) && key == ''5spot.finos.org/reclaim-agent'')
+      && variables.annotations.all(key, !(key in variables.newAnnotations) && (key.startsWith(''infra.homecluster.dev/'')
+      || key.startsWith(''5spot.finos.org/''))) && variables.addedTaints.size() == 0 && variables.removedTaints.all(key,
+      (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'')) || key in [''ToBeDeletedByClusterAutoscaler'',
+      ''DeletionCandidateOfClusterAutoscaler''] || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations
+      && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"'' + key + ''"'')) && ((has(variables.old.spec.unschedulable)
+      ? variables.old.spec.unschedulable : false) == (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable
+      : false) || (has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by''
+      in variables.oldAnnotations || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler'')))
+      && ((has(variables.new.status.conditions) ? variables.new.status.conditions : []) == (has(variables.old.status.conditions)
+      ? variables.old.status.conditions : []) || (has(variables.old.status.conditions) ? variables.old.status.conditions
+      : []).exists(c, c.type == ''Suspended'' && c.status != ''False'') && !(has(variables.new.status.conditions)
+      ? variables.new.status.conditions : []).exists(c, c.type == ''Suspended'' && c.status != ''False'')))'
     message: the node is protected, so the operator can only remove its own changes. See the Helm values under nodes
     reason: Forbidden
   - expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-cluster-autoscaler'')
@@ -775,9 +787,23 @@ spec:
       'node-role.kubernetes.io/controlplane', 'node-role.kubernetes.io/etcd', 'node-role.kubernetes.io/arbiter',
       'etcd.k3s.cattle.io/node-name', 'etcd.rke2.cattle.io/node-name', 'node-role.kubernetes.io/controller', 'node.kubernetes.io/microk8s-controlplane']
       || (key + '=' + variables.nodeLabels[key]) in ['k8sd.io/role=control-plane', 'kubernetes.io/role=master',
-      'node.k0sproject.io/role=control-plane', 'node.kubernetes.io/controller=true'] || key.matches('^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$')
-      && !key.matches('^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*)$'))
-      && !(key in variables.nodeLabelsBefore && variables.nodeLabelsBefore[key] == variables.nodeLabels[key]))
+      'node.k0sproject.io/role=control-plane', 'node.kubernetes.io/controller=true'] || key.matches('^((infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org|cluster-autoscaler[.]kubernetes[.]io|kubernetes[.]io|beta[.]kubernetes[.]io|node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*|.*node-restriction[.]kubernetes[.]io/.*)$')
+      && !key.matches('^(topology[.]kubernetes[.]io/zone|topology[.]kubernetes[.]io/region)$')) && !(key in variables.nodeLabelsBefore
+      && variables.nodeLabelsBefore[key] == variables.nodeLabels[key]))
+  - name: nodeAnnotations
+    expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.nodeAnnotations) ? dyn(object).spec.nodeAnnotations
+      : {}'
+  - name: nodeAnnotationsBefore
+    expression: 'oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.nodeAnnotations) ? dyn(oldObject).spec.nodeAnnotations
+      : {}'
+  - name: nodeAnnotationsRejected
+    expression: variables.nodeAnnotations.filter(key, (key in ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master',
+      'node-role.kubernetes.io/controlplane', 'node-role.kubernetes.io/etcd', 'node-role.kubernetes.io/arbiter',
+      'etcd.k3s.cattle.io/node-name', 'etcd.rke2.cattle.io/node-name', 'node-role.kubernetes.io/controller', 'node.kubernetes.io/microk8s-controlplane']
+      || (key + '=' + variables.nodeAnnotations[key]) in ['k8sd.io/role=control-plane', 'kubernetes.io/role=master',
+      'node.k0sproject.io/role=control-plane', 'node.kubernetes.io/controller=true'] || key.matches('^((?i:(infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org|cluster-autoscaler[.]kubernetes[.]io|argocd[.]argoproj[.]io|kubectl[.]kubernetes[.]io)/.*))$')
+      && !key.matches('^()$')) && !(key in variables.nodeAnnotationsBefore && variables.nodeAnnotationsBefore[key]
+      == variables.nodeAnnotations[key]))
   - name: labels
     expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.machineTemplate) && has(dyn(object).spec.machineTemplate.labels)
       ? dyn(object).spec.machineTemplate.labels : {}'
@@ -790,7 +816,7 @@ spec:
       'etcd.k3s.cattle.io/node-name', 'etcd.rke2.cattle.io/node-name', 'node-role.kubernetes.io/controller', 'node.kubernetes.io/microk8s-controlplane']
       || (key + '=' + variables.labels[key]) in ['k8sd.io/role=control-plane', 'kubernetes.io/role=master', 'node.k0sproject.io/role=control-plane',
       'node.kubernetes.io/controller=true'] || key.matches('^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$')
-      && !key.matches('^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*|5spot[.]finos[.]org/target-cluster)$'))
+      && !key.matches('^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|5spot[.]finos[.]org/target-cluster|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*)$'))
       && !(key in variables.labelsBefore && variables.labelsBefore[key] == variables.labels[key]))
   - name: nodeTaints
     expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.nodeTaints) ? dyn(object).spec.nodeTaints
@@ -805,30 +831,20 @@ spec:
       ''node.kubernetes.io/microk8s-controlplane''] || (taint.key + ''='' + (has(taint.value) && taint.value !=
       null ? taint.value : '''')) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'',
       ''node.kubernetes.io/controller=true''] || taint.key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'')
-      && !taint.key.matches(''^(node-role[.]kubernetes[.]io/.*)$'')) && !(taint in variables.nodeTaintsBefore)).map(taint,
+      && !taint.key.matches(''^(node-role[.]kubernetes[.]io/.*|node[.]kubernetes[.]io/role)$'')) && !(taint in variables.nodeTaintsBefore)).map(taint,
       taint.key)'
-  - name: taintsToRemove
-    expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.taintsToRemove) ? dyn(object).spec.taintsToRemove
-      : []'
-  - name: taintsToRemoveBefore
-    expression: 'oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.taintsToRemove) ? dyn(oldObject).spec.taintsToRemove
-      : []'
-  - name: taintsToRemoveRejected
-    expression: 'variables.taintsToRemove.filter(taint, (taint.key in [''node-role.kubernetes.io/control-plane'',
-      ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'',
-      ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'',
-      ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (taint.key + ''=''
-      + (has(taint.value) && taint.value != null ? taint.value : '''')) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'',
-      ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || taint.key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'')
-      && !taint.key.matches(''^(node-role[.]kubernetes[.]io/.*|node[.]cloudprovider[.]kubernetes[.]io/uninitialized|([^/]*[.])?(cluster-autoscaler[.]kubernetes[.]io)/.*)$''))
-      && !(taint in variables.taintsToRemoveBefore)).map(taint, taint.key)'
   validations:
   - expression: size(variables.nodeLabelsRejected) == 0
-    message: 'spec.nodeLabels has a reserved key: use your own domain, topology.kubernetes.io, node.kubernetes.io,
-      or a role that is not a control plane role'
+    message: 'spec.nodeLabels has a reserved key: use your own domain, topology.kubernetes.io/zone or /region, or
+      a role that is not a control plane role'
     reason: Forbidden
     messageExpression: '''spec.nodeLabels: "'' + variables.nodeLabelsRejected[0] + ''" is reserved: '' + "use your
-      own domain, topology.kubernetes.io, node.kubernetes.io, or a role that is not a control plane role"'
+      own domain, topology.kubernetes.io/zone or /region, or a role that is not a control plane role"'
+  - expression: size(variables.nodeAnnotationsRejected) == 0
+    message: 'spec.nodeAnnotations has a reserved key: use your own domain'
+    reason: Forbidden
+    messageExpression: '''spec.nodeAnnotations: "'' + variables.nodeAnnotationsRejected[0] + ''" is reserved: ''
+      + "use your own domain"'
   - expression: size(variables.labelsRejected) == 0
     message: 'spec.machineTemplate.labels has a reserved key: use your own domain, topology.kubernetes.io, node.kubernetes.io,
       or a role that is not a control plane role'
@@ -840,12 +856,6 @@ spec:
     reason: Forbidden
     messageExpression: '''spec.nodeTaints: "'' + variables.nodeTaintsRejected[0] + ''" is reserved: '' + "use your
       own domain, or a role that is not a control plane role"'
-  - expression: size(variables.taintsToRemoveRejected) == 0
-    message: 'spec.taintsToRemove has a reserved key: list only your own taints, Cluster Autoscaler''s startup taints,
-      or node.cloudprovider.kubernetes.io/uninitialized'
-    reason: Forbidden
-    messageExpression: '''spec.taintsToRemove: "'' + variables.taintsToRemoveRejected[0] + ''" is reserved: '' +
-      "list only your own taints, Cluster Autoscaler''s startup taints, or node.cloudprovider.kubernetes.io/uninitialized"'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -924,9 +934,9 @@ spec:
     message: a kubelet can give its node at most 2000 labels, 2000 annotations, 500 taints, 500 conditions. Use
       kubectl
     reason: Forbidden
-  - expression: '!variables.changedAnnotations.exists(key, key in [''infra.homecluster.dev/agent-enabled-by'', ''infra.homecluster.dev/cordoned-by'',
-      ''infra.homecluster.dev/metadata-restored'', ''infra.homecluster.dev/scale-down-disabled'', ''5spot.finos.org/applied-taints'',
-      ''5spot.finos.org/scheduled-machine-uid''])'
+  - expression: '!variables.changedAnnotations.exists(key, key in [''infra.homecluster.dev/agent-enabled-by'', ''infra.homecluster.dev/applied-node-annotations'',
+      ''infra.homecluster.dev/applied-node-labels'', ''infra.homecluster.dev/cordoned-by'', ''infra.homecluster.dev/metadata-restored'',
+      ''infra.homecluster.dev/scale-down-disabled'', ''5spot.finos.org/applied-taints'', ''5spot.finos.org/scheduled-machine-uid''])'
     message: a kubelet cannot change the annotations in which Homelab Autoscaler records its own changes
     reason: Forbidden
   - expression: '!(oldObject == null || variables.isInPool) || !(''cluster-autoscaler.kubernetes.io/scale-down-disabled''

@@ -105,6 +105,31 @@ def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
     author.delete(Node, name, pool.namespace)
 
 
+@pytest.mark.slow
+@pytest.mark.requirement("NODEMETA-14")
+@pytest.mark.usefixtures("operator")
+def test_operators_token_can_apply_and_remove_the_keys_of_a_slot(cluster, pool, author):
+    name, labels = "labelled", {"rack": "1", "node-role.kubernetes.io/worker": ""}
+    spec = {"nodeLabels": labels, "nodeAnnotations": {"note": "a"}, "nodeCapacity": {"cpu": 1000}}
+    cluster.machine_without_slot(name)
+    pool.until("the node is ready", lambda: pool.is_node_ready(name))
+    slot = author.create_json(Node, slot_body(name, **spec), pool.namespace)
+    pool.create_manual_claim(name, name)
+
+    def keys():
+        metadata = pool.node(name).metadata
+        return {*labels, "note"} & {*metadata.labels, *metadata.annotations}
+
+    pool.until("the keys are applied", lambda: keys() == {*labels, "note"})
+    pool.until("it warns", lambda: any(c.type == "NodeCapacityMismatch" for c in pool.slot(name).status.conditions))
+    author.patch(Node, name, pool.namespace, MergePatch({"spec": {"nodeLabels": None, "nodeAnnotations": None}}))
+    pool.until("the keys are removed", lambda: not keys())
+    author.patch(
+        Node, name, pool.namespace, MergePatch({"metadata": {"annotations": {names.ANNOTATION_ABANDON: slot.uid}}})
+    )
+    author.delete(Node, name, pool.namespace)
+
+
 @pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-710")
 @pytest.mark.usefixtures("operator")

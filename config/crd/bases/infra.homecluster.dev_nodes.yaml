@@ -5216,7 +5216,7 @@ spec:
                 type: object
                 additionalProperties:
                   type: string
-                  maxLength: 262144
+                  maxLength: 131072
                 maxProperties: 64
                 x-kubernetes-validations:
                 - rule: self.all(key, key.lowerAscii().matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
@@ -5225,8 +5225,8 @@ spec:
                   messageExpression: '''"'' + self.filter(key, !(key.lowerAscii().matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'')
                     && key.lowerAscii().matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME
                     or DOMAIN/NAME, such as example.com/rack'''
-                - rule: self.map(key, size(key) + size(self[key])).sum() <= 262144
-                  message: 'the annotations exceed 256 KiB in total: shorten or remove some'
+                - rule: self.map(key, size(key) + size(self[key])).sum() <= 131072
+                  message: 'the annotations exceed 128 KiB: shorten or remove some'
               nodeTaints:
                 description: Taints added to this machine's node, in addition to the pool's.
                 type: array

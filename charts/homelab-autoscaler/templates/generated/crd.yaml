@@ -1348,7 +1348,7 @@ spec:
                       rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                 nodeAnnotations:
                   additionalProperties:
-                    maxLength: 262144
+                    maxLength: 131072
                     type: string
                   description: 'Annotations kept on this machine''s node.'
                   maxProperties: 64
@@ -1357,8 +1357,8 @@ spec:
                     - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
                       messageExpression: '''"'' + self.filter(key, !(key.lowerAscii().matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.lowerAscii().matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                       rule: 'self.all(key, key.lowerAscii().matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.lowerAscii().matches(''^([^/]{1,253}/)?[^/]*$''))'
-                    - message: 'the annotations exceed 256 KiB in total: shorten or remove some'
-                      rule: 'self.map(key, size(key) + size(self[key])).sum() <= 262144'
+                    - message: 'the annotations exceed 128 KiB: shorten or remove some'
+                      rule: 'self.map(key, size(key) + size(self[key])).sum() <= 131072'
                 nodeCapacity:
                   additionalProperties:
                     maxLength: 32
