@@ -274,10 +274,11 @@ Rate: TypeAlias = Annotated[
     Bounds(min_length=1, max_length=16),
     _pattern_rule("^[0-9]+([.][0-9]+)?$", "a rate", 'use a quoted decimal number, such as "0.012"'),
 ]
+DECIMAL_PATTERN: Final = "^-?[0-9]+([.][0-9]+)?$"
 Decimal: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=32),
-    _pattern_rule("^-?[0-9]+([.][0-9]+)?$", "a number", 'use a quoted decimal number, such as "0.15" or "-20"'),
+    _pattern_rule(DECIMAL_PATTERN, "a number", 'use a quoted decimal number, such as "0.15" or "-20"'),
 ]
 Currency: TypeAlias = Annotated[
     str,

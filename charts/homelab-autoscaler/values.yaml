@@ -106,6 +106,10 @@ notifications:
   # Message format: `json`, `ntfy` or `slack`.
   format: json
 
+prometheusSchedules:
+  # Servers that PrometheusSpotSchedules may query, by name. Each has a `url`, and optionally the `secretName` of a Secret in the operator's namespace with `ca.crt`, and `token` or `username` and `password`.
+  servers: {}
+
 serviceMonitor:
   # Create a ServiceMonitor. Requires the Prometheus Operator.
   enabled: false

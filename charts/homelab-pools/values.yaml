@@ -23,3 +23,9 @@ schedules: {}
 #  office-hours:
 #    slotRef: {name: rack-1}
 #    schedule: {timezone: Europe/Berlin, daysOfWeek: [mon-fri], hoursOfDay: [9-17]}
+
+# TimeBasedSpotSchedules and PrometheusSpotSchedules by name, for `schedules` to refer to. Each entry is the spec.
+timeBasedSchedules: {}
+#  nights: {timezone: Europe/Berlin, windows: [{from: "22:00", to: "06:00"}]}
+prometheusSchedules: {}
+#  cheap-power: {query: electricity_price_eur_per_kwh, activeWhen: Below, threshold: "0.15"}

@@ -129,3 +129,28 @@ webhooks:
         expression: '!has(object.metadata.deletionTimestamp)'
       - name: not-the-manager
         expression: request.userInfo.username != "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"
+  - name: timebasedspotschedule-v1alpha1.kb.io
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: homelab-autoscaler-webhook
+        namespace: homelab-autoscaler-system
+        path: /validate-timebasedspotschedules
+        port: 443
+    rules:
+      - apiGroups: [spotschedules.5spot.finos.org]
+        apiVersions: [v1alpha1]
+        resources: [timebasedspotschedules]
+        operations: [CREATE, UPDATE]
+        scope: Namespaced
+    matchPolicy: Equivalent
+    failurePolicy: Ignore
+    sideEffects: None
+    timeoutSeconds: 3
+    matchConditions:
+      - name: the-spec-changes
+        expression: request.operation == "CREATE" || object.spec != oldObject.spec
+      - name: not-being-deleted
+        expression: '!has(object.metadata.deletionTimestamp)'
+      - name: not-the-manager
+        expression: request.userInfo.username != "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"

@@ -43,6 +43,13 @@ _POD = "spec template spec"
 _CONTAINER = f"{_POD} containers 0"
 _RESOURCE_POLICY = "metadata annotations helm.sh/resource-policy"
 _NAME_LABEL = '"app.kubernetes.io/name":"%s"'
+_PROMETHEUS_SERVERS = ".Values.prometheusSchedules.servers"
+_EACH_PROMETHEUS = f"range $name, $server := {_PROMETHEUS_SERVERS}"
+_PROMETHEUS_DIR = "/etc/prometheus-servers"
+
+
+def _for_each_prometheus_secret(**fields: Any) -> InAction:
+    return InAction(_EACH_PROMETHEUS, InAction("with $server.secretName", {"name": "prometheus-{{ $name }}", **fields}))
 
 
 def _labels_with(value: str) -> dict[str, ExtraEntries]:
@@ -72,6 +79,15 @@ def _workload_substitutions(prefix: str, image: str = "image") -> dict[str, Any]
 SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("Deployment", MANAGER): {
         f"{_CONTAINER} args ++": InAction("range .Values.nodes.allowed", "--allowed-node={{ . }}"),
+        f"{_CONTAINER} args +++": InAction(_EACH_PROMETHEUS, "--prometheus-server={{ $name }}={{ $server.url }}"),
+        f"{_CONTAINER} args ++++": InAction(f"if {_PROMETHEUS_SERVERS}", f"--prometheus-credentials={_PROMETHEUS_DIR}"),
+        f"{_CONTAINER} volumeMounts ++": _for_each_prometheus_secret(
+            mountPath=_PROMETHEUS_DIR + "/{{ $name }}", readOnly=True
+        ),
+        # A missing Secret must not keep the operator from starting.
+        f"{_POD} volumes ++": _for_each_prometheus_secret(
+            secret={"secretName": Inline(". | quote"), "defaultMode": 0o440, "optional": True}
+        ),
         **_workload_substitutions(""),
         f"spec template metadata labels {LABEL_MANAGER}": InAction("if .Values.nameOverride", "true"),
         # The default anti-affinity selects replicas by their name label, which nameOverride changes.
@@ -133,7 +149,7 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         "metadata annotations": Block(".Values.dashboard.annotations"),
     },
 }
-"""Maps `(kind, name)` to the template for each field path. Paths are space-separated, and `+` or `++` appends."""
+"""Maps `(kind, name)` to the template for each field path. Paths are space-separated, and one or more `+` appends."""
 
 _CONDITIONS = {
     ("CustomResourceDefinition", "*"): ".Values.crds.enabled",

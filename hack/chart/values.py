@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from homelab_api.v2alpha1 import GroupSpec
+from homelab_autoscaler.cli.manager.prometheus import URL_PATTERN
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
 
@@ -148,6 +149,24 @@ VALUES = (
         "json",
         "Message format: `json`, `ntfy` or `slack`.",
         {"enum": ["json", "ntfy", "slack"]},
+    ),
+    ChartValue(
+        "prometheusSchedules.servers",
+        {},
+        "Servers that PrometheusSpotSchedules may query, by name. Each has a `url`, and optionally the `secretName` of "
+        "a Secret in the operator's namespace with `ca.crt`, and `token` or `username` and `password`.",
+        {
+            "propertyNames": {"pattern": "^[a-z0-9]([-a-z0-9]{0,50}[a-z0-9])?$"},
+            "additionalProperties": {
+                "type": "object",
+                "required": ["url"],
+                "additionalProperties": False,
+                "properties": {
+                    "url": {"type": "string", "pattern": f"^{URL_PATTERN}$"},
+                    "secretName": {"type": "string", "pattern": "^[-.a-z0-9]*$"},
+                },
+            },
+        },
     ),
     ChartValue("serviceMonitor.enabled", False, "Create a ServiceMonitor. Requires the Prometheus Operator."),
     ChartValue(

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError, UsageError
@@ -41,7 +42,14 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime import ClientConfig, Clock
 
-CUSTOM_RESOURCES: Final[tuple[type[KubeObject], ...]] = (Group, Node, NodeClaim, NodeReclaim, ScheduledMachine)
+CUSTOM_RESOURCES: Final[tuple[type[KubeObject], ...]] = (
+    Group,
+    Node,
+    NodeClaim,
+    NodeReclaim,
+    ScheduledMachine,
+    *spotschedules.KINDS,
+)
 CHECK_TIMEOUT: Final = 10.0
 """Seconds to wait for each request of `check_cluster`."""
 APPLY_CRDS_HINT: Final = (

@@ -25,10 +25,11 @@ from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
+    from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
 
 
@@ -45,6 +46,7 @@ class ControllerOptions(LifecycleOptions):
         autoscaler_calls: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
         startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
             Cluster Autoscaler's `--startup-taint` flags, and "" otherwise. None if the flags are unknown.
+        prometheus_servers: The servers that PrometheusSpotSchedules may query, by name.
     """
 
     pod_policy: PodPolicy = field(default_factory=PodPolicy)
@@ -53,6 +55,7 @@ class ControllerOptions(LifecycleOptions):
     agent_namespace: str = names.AGENT_NAMESPACE
     autoscaler_calls: AutoscalerCallTracker | None = None
     startup_taint_warning: Callable[[Group], str] | None = None
+    prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
 
     @property
     def schedule_namespace(self) -> str | None:

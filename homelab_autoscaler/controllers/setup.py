@@ -7,7 +7,15 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers import group, job_monitor, node_memory, observation, power_cycle, schedule
+from homelab_autoscaler.controllers import (
+    group,
+    job_monitor,
+    node_memory,
+    observation,
+    power_cycle,
+    schedule,
+    shipped_schedules,
+)
 from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
 from homelab_autoscaler.controllers.reclaim import agent as reclaim_agent
@@ -63,6 +71,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     observation.setup(manager, deps)
     group.setup(manager, deps)
     schedule.setup(manager, deps)
+    shipped_schedules.setup(manager, deps)
     if not options.dry_run:
         node_memory.setup(manager, deps)
         reclaim_controller.setup(manager, deps)

@@ -12,6 +12,7 @@ from typing import Final
 
 from homelab_api import names
 from homelab_api.fivespot import v1beta1 as fivespot
+from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 
 _INFRA_GROUP: Final = names.GROUP
@@ -74,6 +75,11 @@ class Permission:
     names: tuple[str, ...] = ()
 
 
+def _schedule_provider_status(scope: PermissionScope) -> list[Permission]:
+    resources = [kind.resource for kind in spotschedules.KINDS]
+    return [Permission(scope, info.group, f"{info.plural}/status", ("patch",), "status updates") for info in resources]
+
+
 MANAGER_PERMISSIONS: Final = (
     # The pools' namespace. Here, `nodes` are slots and not Kubernetes Nodes.
     Permission(
@@ -125,6 +131,7 @@ MANAGER_PERMISSIONS: Final = (
         ("list", "patch", "watch"),
         "informer; validating webhook; finalizer",
     ),
+    *_schedule_provider_status(PermissionScope.POOLS),
     Permission(PermissionScope.POOLS, _SCHEDULE_GROUP, "scheduledmachines/status", ("patch",), "status updates"),
     Permission(
         PermissionScope.POOLS, fivespot.SCHEDULE_PROVIDER_GROUP, "*", ("list", "watch"), _SCHEDULE_PROVIDERS_REASON
@@ -191,6 +198,7 @@ MANAGER_PERMISSIONS: Final = (
         (
             *(f"{kind}.{_INFRA_GROUP}" for kind in ("groups", "nodeclaims", "nodereclaims", "nodes")),
             f"scheduledmachines.{_SCHEDULE_GROUP}",
+            *(kind.resource.group_resource for kind in spotschedules.KINDS),
         ),
     ),
     Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
@@ -247,6 +255,7 @@ CLUSTER_API_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines", ("list", "patch", "watch"), "informer; finalizer"
     ),
+    *_schedule_provider_status(PermissionScope.CLUSTER),
     Permission(PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines/status", ("patch",), "status updates"),
     Permission(
         PermissionScope.CLUSTER, fivespot.SCHEDULE_PROVIDER_GROUP, "*", ("list", "watch"), _SCHEDULE_PROVIDERS_REASON

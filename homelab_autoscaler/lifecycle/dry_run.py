@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_autoscaler.runtime import ForbiddenError
 
 if TYPE_CHECKING:
@@ -39,7 +40,7 @@ _ALLOWED_FIELDS: Final[dict[str, tuple[tuple[str, ...], ...]]] = {
         ("spec", "deadlineAt"),
         ("metadata", "annotations", names.ANNOTATION_PAUSED_TIMERS),
     ),
-    ScheduledMachine.resource.group_resource: (("status",),),
+    **{kind.resource.group_resource: (("status",),) for kind in (ScheduledMachine, *spotschedules.KINDS)},
     "pods": (("metadata", "labels", names.LABEL_LEADER),),
 }
 """For each other resource, the paths that a merge patch may change."""

@@ -17,7 +17,7 @@ from homelab_autoscaler.schedule.parser import (
     validate_override,
     validate_spec,
 )
-from homelab_autoscaler.schedule.window import active_exception, is_window_open, next_change
+from homelab_autoscaler.schedule.window import SEARCH_HORIZON, active_exception, is_window_open, next_change
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine, ScheduleException
@@ -139,12 +139,13 @@ def _next_exception_change(calendar: Calendar, now: datetime, exception: Schedul
         return None
     # An exception is in effect while it keeps a window closed, so the times of the suppressed windows matter too.
     changes = [next_change(calendar, now), next_change(replace(calendar, exceptions=()), now)]
-    times = [change.at for change in changes if change is not None]
+    # An exception can begin beyond the search horizon, for example on 29 February.
+    times = [now + SEARCH_HORIZON, *(change.at for change in changes if change is not None)]
     if exception is not None:
         # Exceptions are dates, so a different one may apply after midnight.
         tomorrow = now.astimezone(calendar.zone).date() + timedelta(days=1)
         times.append(datetime.combine(tomorrow, time(), calendar.zone).astimezone(UTC))
-    return min(times, default=None)
+    return min(times)
 
 
 @dataclass(frozen=True, slots=True)

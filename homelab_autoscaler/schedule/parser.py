@@ -26,13 +26,20 @@ from homelab_autoscaler.schedule.validation import (
     validate_machine_fields,
     validate_reference,
 )
-from homelab_autoscaler.schedule.window import MINUTES_PER_DAY, Calendar, ClosedDays, ScheduleOverride, WeeklyWindow
+from homelab_autoscaler.schedule.window import (
+    LEAP_YEAR,
+    MINUTES_PER_DAY,
+    Calendar,
+    ClosedDays,
+    ScheduleOverride,
+    WeeklyWindow,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from zoneinfo import ZoneInfo
 
-    from homelab_api.fivespot.v1beta1 import Schedule, ScheduledMachineSpec, ScheduleException, TimeWindow
+    from homelab_api.fivespot.v1beta1 import ScheduledMachineSpec, ScheduleException, TimeWindow, Windows
 
 __all__ = [
     "DAYS",
@@ -48,6 +55,7 @@ __all__ = [
     "spec_warnings",
     "validate_override",
     "validate_spec",
+    "validate_windows",
 ]
 
 DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
@@ -62,6 +70,7 @@ _DURATION: Final = re.compile(r"[+]?0*([0-9]{1,5})([smh])")
 _UNITS: Final = {"s": timedelta(seconds=1), "m": timedelta(minutes=1), "h": timedelta(hours=1)}
 _TIME_OF_DAY: Final = re.compile(r"([01]?[0-9]|2[0-3]):([0-5][0-9])")  # 00:00 to 23:59
 _DATE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+_YEARLY_DATE: Final = re.compile(r"[0-9]{2}-[0-9]{2}")
 # An RFC 3339 time and the forced state, for example `2026-12-24T18:00:00Z/off`.
 _OVERRIDE: Final = re.compile(
     r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.][0-9]{1,9})?(?:Z|[+-][0-9]{2}:[0-9]{2}))/(on|off)"
@@ -78,10 +87,10 @@ _MAX_COMPARED_LENGTH: Final = 64
 """Limits the cost of the fuzzy search for a time zone."""
 _MIN_SIMILARITY: Final = 0.8
 
-_HOURS_HINT: Final = "use whole hours from 0 to 23, such as 9 or 9-17. For minutes, use spec.schedule.windows"
+_HOURS_HINT: Final = "use whole hours from 0 to 23, such as 9 or 9-17. For minutes, use the field windows"
 _WHOLE_DAY_HINT: Final = "For a whole day, use 00:00 to 24:00"
 _END_TIME_HINT: Final = "use HH:MM, from 00:00 to 24:00"
-_DATE_HINT: Final = "use YYYY-MM-DD, such as 2026-12-24"
+_DATE_HINT: Final = "use YYYY-MM-DD, such as 2026-12-24, or MM-DD for every year"
 
 
 def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError]:
@@ -91,8 +100,7 @@ def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError
         spec: The spec to validate.
         name: The object's name, or "" to skip the name check.
     """
-    errors: list[FieldError] = []
-    _parse_calendar(spec.schedule, errors)
+    errors = validate_windows(spec.schedule, "spec.schedule")
     errors += validate_reference(spec.schedule) if spec.schedule.is_reference else _check_completeness(spec)
     for field, text in (
         ("spec.gracefulShutdownTimeout", spec.graceful_shutdown_timeout),
@@ -104,19 +112,26 @@ def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError
     return errors + validate_machine_fields(spec, name)
 
 
+def validate_windows(windows: Windows, path: str) -> list[FieldError]:
+    """Return the errors that prevent parsing the windows. `path` is the field that contains them."""
+    errors: list[FieldError] = []
+    _parse_calendar(windows, path, errors)
+    return errors
+
+
 def spec_warnings(spec: ScheduledMachineSpec) -> list[str]:
     """Return warnings for values that are valid but probably unintended. Each starts with its field path."""
     return pattern_warnings(spec.kill_if_commands or ())
 
 
-def parse_schedule(schedule: Schedule) -> Calendar:
+def parse_schedule(schedule: Windows) -> Calendar:
     """Parse a schedule into a `Calendar`.
 
     Raises:
         ValueError: The schedule is invalid. The message gives the field, value and fix of the first error.
     """
     errors: list[FieldError] = []
-    calendar = _parse_calendar(schedule, errors)
+    calendar = _parse_calendar(schedule, "spec.schedule", errors)
     if errors:
         raise ValueError(str(errors[0]))
     return calendar
@@ -188,23 +203,21 @@ def _check_completeness(spec: ScheduledMachineSpec) -> list[FieldError]:
     return []
 
 
-def _parse_calendar(schedule: Schedule, errors: list[FieldError]) -> Calendar:
+def _parse_calendar(schedule: Windows, path: str, errors: list[FieldError]) -> Calendar:
     """Parse the valid parts of a schedule and append an error to `errors` for each invalid part."""
     windows = schedule.windows
     if len(windows) > _MAX_WINDOWS:
         fix = f"use at most {_MAX_WINDOWS}"
         errors.append(
-            FieldError("spec.schedule.windows", f"{len(windows)} windows", fix, Blocks.SCHEDULE, "exceeds the limit")
+            FieldError(f"{path}.windows", f"{len(windows)} windows", fix, Blocks.SCHEDULE, "exceeds the limit")
         )
         windows = []
-    zone = _parse_zone(schedule.timezone, errors)
-    days = _parse_ranges("spec.schedule.daysOfWeek", schedule.days_of_week, _WEEKDAYS, errors)
-    hours = _parse_ranges("spec.schedule.hoursOfDay", schedule.hours_of_day, _HOURS, errors)
-    parsed_windows = [
-        _parse_window(f"spec.schedule.windows[{index}]", entry, errors) for index, entry in enumerate(windows)
-    ]
+    zone = _parse_zone(f"{path}.timezone", schedule.timezone, errors)
+    days = _parse_ranges(f"{path}.daysOfWeek", schedule.days_of_week, _WEEKDAYS, errors)
+    hours = _parse_ranges(f"{path}.hoursOfDay", schedule.hours_of_day, _HOURS, errors)
+    parsed_windows = [_parse_window(f"{path}.windows[{index}]", entry, errors) for index, entry in enumerate(windows)]
     parsed_exceptions = [
-        _parse_exception(f"spec.schedule.exceptions[{index}]", entry, errors)
+        _parse_exception(f"{path}.exceptions[{index}]", entry, errors)
         for index, entry in enumerate(schedule.exceptions)
     ]
     return Calendar(
@@ -216,14 +229,14 @@ def _parse_calendar(schedule: Schedule, errors: list[FieldError]) -> Calendar:
     )
 
 
-def _parse_zone(name: str, errors: list[FieldError]) -> ZoneInfo:
+def _parse_zone(field: str, name: str, errors: list[FieldError]) -> ZoneInfo:
     """Return the time zone. If it is unknown, append an error and return UTC, so that validation can continue."""
     try:
         return zones.load_zone(name)
     except ValueError:
         suggestion = _suggest_zone(name)
         fix = f'use "{suggestion}"' if suggestion else "use an IANA name such as Europe/Berlin, or UTC"
-        errors.append(FieldError("spec.schedule.timezone", name, fix, Blocks.SCHEDULE, "is not a known time zone"))
+        errors.append(FieldError(field, name, fix, Blocks.SCHEDULE, "is not a known time zone"))
         return zones.load_zone("UTC")
 
 
@@ -334,23 +347,28 @@ def _parse_time_of_day(field: str, text: str, fix: str, errors: list[FieldError]
 
 
 def _parse_exception(field: str, entry: ScheduleException, errors: list[FieldError]) -> ClosedDays | None:
-    """Parse an entry of `spec.schedule.exceptions`: days on which no window opens, such as holidays."""
+    """Parse an entry of `exceptions`: days on which no window opens, such as holidays."""
     first = _parse_date(f"{field}.from", entry.from_, errors)
     last = _parse_date(f"{field}.to", entry.to, errors) if entry.to else first
     if first is None or last is None:
         return None
-    if last < first:
-        fix = f'use "{entry.from_}" or a later date, or swap the two dates'
-        errors.append(FieldError(f"{field}.to", entry.to, fix, Blocks.SCHEDULE, "is before the start date"))
-        return None
-    return ClosedDays(first, last, entry)
+    yearly = _YEARLY_DATE.fullmatch(entry.from_) is not None
+    if entry.to and yearly != (_YEARLY_DATE.fullmatch(entry.to) is not None):
+        problem, fix = "has another format than the start date", "give both dates a year, or neither"
+    elif last < first and not yearly:
+        problem, fix = "is before the start date", f'use "{entry.from_}" or a later date, or swap the two dates'
+    else:
+        return ClosedDays(first, last, entry, yearly)
+    errors.append(FieldError(f"{field}.to", entry.to, fix, Blocks.SCHEDULE, problem))
+    return None
 
 
 def _parse_date(field: str, text: str, errors: list[FieldError]) -> int | None:
-    """Return `YYYY-MM-DD` as a day number (`date.toordinal`), or append an error and return None."""
+    """Return `YYYY-MM-DD` or `MM-DD` as a day number for `ClosedDays`, or append an error and return None."""
+    full_date = f"{LEAP_YEAR}-{text}" if _YEARLY_DATE.fullmatch(text) else text
     try:
-        if _DATE.fullmatch(text):
-            return date.fromisoformat(text).toordinal()
+        if _DATE.fullmatch(full_date):
+            return date.fromisoformat(full_date).toordinal()
         problem = "is not a date"
     except ValueError:  # The format is right but the day does not exist, as in 2026-02-30.
         problem = "is a date that does not exist"

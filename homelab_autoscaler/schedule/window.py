@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from dataclasses import dataclass, field
-from datetime import UTC, datetime, time, timedelta
+from datetime import UTC, date, datetime, time, timedelta
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from homelab_autoscaler.zones import next_offset_change, to_utc_second, utc_offset
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
     from zoneinfo import ZoneInfo
 
     from homelab_api.fivespot.v1beta1 import ScheduleException
@@ -29,6 +29,8 @@ _Day: TypeAlias = tuple[MinuteRange, ...]
 """The open minutes of one day."""
 _Week: TypeAlias = tuple[_Day, ...]
 """The open minutes of each weekday, starting with Monday."""
+LEAP_YEAR: Final = 2000
+"""Yearly dates are stored as days of this year, which has a 29 February."""
 _MAX_ORDINAL: Final = 1 << 32
 """Greater than any day ordinal."""
 
@@ -55,12 +57,25 @@ class ClosedDays:
     Attributes:
         first: The first day, as returned by `date.toordinal`.
         last: The last day (inclusive).
-        source: The entry of `spec.schedule.exceptions` that it was parsed from.
+        source: The entry of `exceptions` that it was parsed from.
+        yearly: The range repeats every year, and its days are in `LEAP_YEAR`. It wraps around if `last < first`.
     """
 
     first: int
     last: int
     source: ScheduleException
+    yearly: bool = False
+
+    @property
+    def ranges(self) -> list[tuple[int, int]]:
+        """The days as half-open ranges of ordinals."""
+        if self.first <= self.last:
+            return [(self.first, self.last + 1)]
+        return [(0, self.last + 1), (self.first, _MAX_ORDINAL)]
+
+    def covers(self, day: int) -> bool:
+        """Return whether a local day, given as an ordinal, is in the range."""
+        return _in_ranges(self.ranges, _in_leap_year(day) if self.yearly else day)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +100,7 @@ class Calendar:
     _with_carryover: _Week = field(init=False, repr=False, compare=False)
     # `exceptions` as sorted, half-open ranges of day ordinals.
     _closed_days: tuple[tuple[int, int], ...] = field(init=False, repr=False, compare=False)
+    _closed_yearly: tuple[tuple[int, int], ...] = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         same_day = [self._ranges_starting_on(weekday) for weekday in range(7)]
@@ -95,8 +111,9 @@ class Calendar:
         combined = _build_week([same_day[day] + carryover[day] for day in range(7)], interned)
         object.__setattr__(self, "_without_carryover", base)
         object.__setattr__(self, "_with_carryover", base if combined == base else combined)
-        closed = _merge_ranges([(entry.first, entry.last + 1) for entry in self.exceptions])
-        object.__setattr__(self, "_closed_days", closed)
+        for name, yearly in (("_closed_days", False), ("_closed_yearly", True)):
+            closed = (days for entry in self.exceptions if entry.yearly is yearly for days in entry.ranges)
+            object.__setattr__(self, name, _merge_ranges(closed))
 
     def _ranges_starting_on(self, weekday: int) -> list[MinuteRange]:
         hours = self.hours if weekday in self.days else ()
@@ -118,7 +135,7 @@ class Calendar:
     def open_ranges(self, day: int) -> tuple[MinuteRange, ...]:
         """Return the open minutes of a local day, given as an ordinal. The ranges are sorted and do not touch."""
         weekday = _weekday(day)
-        if not self._closed_days:
+        if not self.exceptions:
             return self._with_carryover[weekday]
         if self._is_closed(day):
             return ()
@@ -140,15 +157,24 @@ class Calendar:
 
     def exception_on(self, day: int) -> ScheduleException | None:
         """Return the first exception that covers a local day, given as an ordinal, or None."""
-        return next((entry.source for entry in self.exceptions if entry.first <= day <= entry.last), None)
+        return next((entry.source for entry in self.exceptions if entry.covers(day)), None)
 
     def _is_closed(self, day: int) -> bool:
-        # Find the last range of closed days that starts on or before the day.
-        index = bisect_right(self._closed_days, (day, _MAX_ORDINAL)) - 1
-        if index < 0:
-            return False
-        _, end = self._closed_days[index]
-        return day < end
+        if self._closed_yearly and _in_ranges(self._closed_yearly, _in_leap_year(day)):
+            return True
+        return _in_ranges(self._closed_days, day)
+
+
+def _in_ranges(ranges: Sequence[tuple[int, int]], day: int) -> bool:
+    """Return whether a day is in one of the sorted, half-open ranges."""
+    # Find the last range that starts on or before the day.
+    index = bisect_right(ranges, (day, _MAX_ORDINAL)) - 1
+    return index >= 0 and day < ranges[index][1]
+
+
+def _in_leap_year(day: int) -> int:
+    """Return the ordinal of the same month and day in `LEAP_YEAR`."""
+    return date.fromordinal(day).replace(year=LEAP_YEAR).toordinal()
 
 
 def _weekday(day: int) -> int:

@@ -29,7 +29,7 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, index_by_device
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
-from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
+from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator, validate_time_based_schedule
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
 if TYPE_CHECKING:
@@ -51,6 +51,7 @@ PATH_SLOTS: Final = "/validate-nodes"
 PATH_GROUPS: Final = "/validate-groups"
 PATH_RECLAIMS: Final = "/validate-nodereclaims"
 PATH_SCHEDULED_MACHINES: Final = "/validate-scheduledmachines"
+PATH_TIME_BASED_SCHEDULES: Final = "/validate-timebasedspotschedules"
 
 
 def build_handlers(
@@ -95,10 +96,11 @@ def build_handlers(
         }
 
     uncached_validators = build_validators(uncached)
-    return {
+    handlers: dict[str, AdmissionHandler] = {
         path: _ConfirmingHandler(cached_validator, uncached_validators[path], manager.cache, watch_namespace)
         for path, cached_validator in build_validators(cached).items()
     }
+    return handlers | {PATH_TIME_BASED_SCHEDULES: validate_time_based_schedule}  # It reads no other objects.
 
 
 class _CachedReader:

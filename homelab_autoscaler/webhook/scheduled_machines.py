@@ -1,4 +1,4 @@
-"""Validates ScheduledMachines with the same rules that the controller uses."""
+"""Validates ScheduledMachines and TimeBasedSpotSchedules with the same rules that their controllers use."""
 
 from __future__ import annotations
 
@@ -7,9 +7,11 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
-from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec
+from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec, validate_windows
+from homelab_autoscaler.schedule.shipped.time_based import empty_list_warnings
 from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
@@ -47,10 +49,7 @@ class ScheduledMachineValidator:
             return allow()
         old = request.decode_old(ScheduledMachine) if request.operation == "UPDATE" else None
         old_errors = validate_spec(old.spec, old.name) if old else ()
-        causes = [
-            FieldCause(error.field, f"Invalid value: {error.message}", "FieldValueInvalid")
-            for error in _new_errors(validate_spec(schedule.spec, schedule.name), old_errors)
-        ]
+        causes = _new_causes(validate_spec(schedule.spec, schedule.name), old_errors)
         warnings = [*spec_warnings(schedule.spec), *self._slot_warnings(schedule)]
         return reject(causes, warnings) if causes else allow(*warnings)
 
@@ -70,6 +69,23 @@ class ScheduledMachineValidator:
                 f'spec.slotRef.name: slot "{name}" already has another ScheduledMachine. Only the oldest one applies, '
                 "so delete one of them"
             )
+
+
+def validate_time_based_schedule(request: AdmissionRequest) -> Decision:
+    """Validate an admission request for a TimeBasedSpotSchedule. An update is only rejected for new errors."""
+    if request.operation not in {"CREATE", "UPDATE"} or request.subresource:
+        return allow()
+    spec = request.decode(TimeBasedSpotSchedule).spec
+    old = request.decode_old(TimeBasedSpotSchedule) if request.operation == "UPDATE" else None
+    causes = _new_causes(validate_windows(spec, "spec"), validate_windows(old.spec, "spec") if old else ())
+    return reject(causes) if causes else allow(*empty_list_warnings(spec))
+
+
+def _new_causes(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) -> list[FieldCause]:
+    return [
+        FieldCause(error.field, f"Invalid value: {error.message}", "FieldValueInvalid")
+        for error in _new_errors(errors, old_errors)
+    ]
 
 
 def _new_errors(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) -> Iterable[FieldError]:

@@ -12,13 +12,11 @@ from typing import Annotated, ClassVar, Final
 
 from pydantic import Field, ValidationError
 
-from homelab_api.fivespot.v1beta1 import Schedule
+from homelab_api.fivespot.v1beta1 import SCHEDULE_PROVIDER_GROUP, Windows
 from homelab_api.meta import Conditions, Duration, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, CelRule, Decimal, DnsLabel, max_duration, min_duration
 
-GROUP: Final = "spotschedules.5spot.finos.org"
-"""API group of all schedule providers."""
 READY: Final = "Ready"
 """The condition that reports whether `status.active` is up to date."""
 
@@ -46,7 +44,7 @@ class ScheduleProviderStatus(KubeModel):
     active: bool | None = None
     """Whether the machines that follow this schedule provider should be in the cluster."""
     last_transition_time: Time | None = None
-    """When `active` last changed."""
+    """When `active` last changed. Unset if it has never been true."""
     conditions: Conditions = Field(default_factory=list)
     """The `Ready` condition. Unless it is True, ScheduledMachines keep their last known answer."""
     observed_generation: int | None = None
@@ -58,7 +56,7 @@ class ScheduleProviderStatus(KubeModel):
         return None
 
 
-class TimeBasedSpotScheduleSpec(Schedule, Spec):
+class TimeBasedSpotScheduleSpec(Windows, Spec):
     """When the schedule provider is active: `daysOfWeek` and `hoursOfDay`, plus `windows`, minus `exceptions`."""
 
     enabled: bool = True
@@ -81,7 +79,7 @@ class TimeBasedSpotSchedule(TolerantObject):
     """A schedule provider that is active during time windows. Many ScheduledMachines can share it."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(
-        GROUP, "v1alpha1", "TimeBasedSpotSchedule", "timebasedspotschedules"
+        SCHEDULE_PROVIDER_GROUP, "v1alpha1", "TimeBasedSpotSchedule", "timebasedspotschedules"
     )
 
     spec: TimeBasedSpotScheduleSpec
@@ -137,7 +135,7 @@ class PrometheusSpotScheduleStatus(ScheduleProviderStatus):
     """The result of the query."""
 
     value: Annotated[str | None, Bounds(max_length=32)] = None
-    """The query's value when this status was written. A new value alone is only written every five minutes."""
+    """The query's value when this status was written. It is not updated for every query."""
     valid_until: Time | None = None
     """After this time, ScheduledMachines wait for a new result, for example when the operator has been down."""
 
@@ -151,7 +149,7 @@ class PrometheusSpotSchedule(TolerantObject):
     """A schedule provider that is active while the value of a Prometheus query is above or below a threshold."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(
-        GROUP, "v1alpha1", "PrometheusSpotSchedule", "prometheusspotschedules"
+        SCHEDULE_PROVIDER_GROUP, "v1alpha1", "PrometheusSpotSchedule", "prometheusspotschedules"
     )
 
     spec: PrometheusSpotScheduleSpec

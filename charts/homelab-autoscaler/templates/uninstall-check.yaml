@@ -30,6 +30,9 @@ rules:
   - apiGroups: [5spot.finos.org]
     resources: [scheduledmachines]
     verbs: [list]
+  - apiGroups: [spotschedules.5spot.finos.org]
+    resources: [prometheusspotschedules, timebasedspotschedules]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

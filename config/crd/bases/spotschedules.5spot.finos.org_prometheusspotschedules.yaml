@@ -173,7 +173,7 @@ spec:
                 description: Whether the machines that follow this schedule provider should be in the cluster.
                 type: boolean
               lastTransitionTime:
-                description: When `active` last changed.
+                description: When `active` last changed. Unset if it has never been true.
                 type: string
                 format: date-time
                 maxLength: 64
@@ -224,8 +224,7 @@ spec:
                 type: integer
                 format: int64
               value:
-                description: The query's value when this status was written. A new value alone is only written every
-                  five minutes.
+                description: The query's value when this status was written. It is not updated for every query.
                 type: string
                 maxLength: 32
               validUntil:

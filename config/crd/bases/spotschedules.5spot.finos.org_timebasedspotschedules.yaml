@@ -39,38 +39,6 @@ spec:
             description: The time windows.
             type: object
             properties:
-              apiVersion:
-                description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
-                type: string
-                maxLength: 253
-                minLength: 1
-                x-kubernetes-validations:
-                - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
-                  message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
-                    as in spotschedules.5spot.finos.org/v1alpha1'
-                  messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the group
-                    spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
-              kind:
-                description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
-                type: string
-                maxLength: 63
-                minLength: 1
-                x-kubernetes-validations:
-                - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
-                  message: 'not a kind: use letters and digits, with an upper-case letter first'
-                  messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
-                    letter first'''
-              name:
-                description: Name of the schedule provider, in the namespace of the ScheduledMachine.
-                type: string
-                maxLength: 253
-                minLength: 1
-                x-kubernetes-validations:
-                - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
-                  message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or
-                    digit at each end'
-                  messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes
-                    and dots, with a letter or digit at each end'''
               daysOfWeek:
                 description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                   by commas.
@@ -124,11 +92,12 @@ spec:
                   type: object
                   properties:
                     from:
-                      description: First day, for example `"2026-12-24"`.
+                      description: First day, for example `"2026-12-24"`, or `"12-24"` for every year.
                       type: string
                       maxLength: 16
                     to:
-                      description: Last day (inclusive). Defaults to `from`.
+                      description: Last day (inclusive), in the same format. Defaults to `from`. A yearly range
+                        can cross the new year.
                       type: string
                       maxLength: 16
                     reason:
@@ -149,16 +118,6 @@ spec:
                   are removed.
                 type: boolean
                 default: true
-            x-kubernetes-validations:
-            - rule: has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)
-              message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
-              reason: FieldValueRequired
-            - rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay)
-                || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions)
-                || size(self.exceptions) == 0)'
-              message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider:
-                remove them, or remove apiVersion, kind and name'
-              reason: FieldValueForbidden
           status:
             type: object
             description: Whether a window is open, and when that changes.
@@ -167,7 +126,7 @@ spec:
                 description: Whether the machines that follow this schedule provider should be in the cluster.
                 type: boolean
               lastTransitionTime:
-                description: When `active` last changed.
+                description: When `active` last changed. Unset if it has never been true.
                 type: string
                 format: date-time
                 maxLength: 64

@@ -15,6 +15,7 @@ from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags
+from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
 from homelab_autoscaler.cli.manager.run import ElectionFlags, ManagerFlags, PortFlags, run_operator
 from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags
@@ -30,6 +31,7 @@ _AUTOSCALER: Final = "Cluster Autoscaler"
 _WEBHOOK: Final = "Validating webhook"
 _JOBS: Final = "Power Jobs"
 _NOTIFY: Final = "Notifications"
+_SCHEDULES: Final = "Schedule providers"
 _EXTRA_HOST_HELP: Final = "An additional DNS name or IP address for the certificate. Repeatable."
 
 
@@ -213,6 +215,19 @@ def manager(
     notify_format: Annotated[
         NotificationFormat, _flag(_NOTIFY, None, "The format that the receiver expects.")
     ] = NotificationFormat.JSON,
+    prometheus_server: Annotated[
+        list[str] | None,
+        _flag(
+            _SCHEDULES,
+            "NAME=URL",
+            "A server that PrometheusSpotSchedules may query. Repeatable. Helm value: `prometheusSchedules.servers`.",
+            show_default="none",
+        ),
+    ] = None,
+    prometheus_credentials: Annotated[
+        str,
+        _flag(_SCHEDULES, "DIR", "Read a server's ca.crt, and its token or username and password, from DIR/NAME."),
+    ] = "",
     **settings: str | None,
 ) -> None:
     """Run the operator until it receives SIGTERM. The Helm chart runs this command for you.
@@ -275,6 +290,7 @@ def manager(
             time_factor=time_factor,
             dry_run=dry_run,
             notifications=NotificationFlags(notify_url, notify_url_file, notify_format),
+            prometheus_servers=parse_prometheus_servers(prometheus_server or (), prometheus_credentials),
             settings=settings,
         )
     )

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from homelab_autoscaler.runtime import ClientConfig
+    from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger("homelab_autoscaler.manager")
@@ -98,6 +99,7 @@ class ManagerFlags:
     autoscaler: str = ""
     dry_run: bool = False
     notifications: NotificationFlags = field(default_factory=NotificationFlags)
+    prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
     settings: Mapping[str, str | None] = field(default_factory=dict)
 
 
@@ -181,6 +183,7 @@ def _build_manager(
         allow_control_plane=flags.allow_control_plane,
         workers=flags.workers,
         cluster_api=flags.cluster_api,
+        prometheus_servers=flags.prometheus_servers,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
         autoscaler_calls=provider.call_tracker if provider else None,
         dry_run=flags.dry_run,

@@ -29,6 +29,7 @@ from homelab_autoscaler.power.driver import (
     UnavailableError,
     UnconfirmedError,
 )
+from homelab_autoscaler.power.redaction import Redactor
 from homelab_autoscaler.power.replies import (
     MAX_REPLY_BYTES,
     ReplyTooLargeError,
@@ -37,6 +38,7 @@ from homelab_autoscaler.power.replies import (
     describe_error,
     explanations,
 )
+from homelab_autoscaler.power.transcript import Transcript
 from homelab_autoscaler.power.transport.http_login import (
     AnyDigestAuth,
     StrongDigestAuth,
@@ -57,7 +59,6 @@ if TYPE_CHECKING:
 
     from homelab_api.drivers import HttpDeviceSettings
     from homelab_autoscaler.power.driver import DriverContext
-    from homelab_autoscaler.power.transcript import Transcript
 
 _SOCKET_OPTIONS: Final = [
     *HTTPConnection.default_socket_options,
@@ -133,15 +134,15 @@ class _LimitedHttpsConnection(HTTPSConnection):
         self.tls_description = describe_tls(self.sock)
 
 
-class _DeviceAdapter(HTTPAdapter):
-    """Applies the slot's TLS settings and the limits for a response.
+class LimitedAdapter(HTTPAdapter):
+    """Applies TLS options for urllib3's connection pool, and limits the size and total time of a response.
 
     The body is read here because only the adapter sees the response that `HTTPDigestAuth` reads and discards.
     """
 
-    def __init__(self, tls_options: dict[str, Any], transcript: Transcript) -> None:
+    def __init__(self, tls_options: dict[str, Any], transcript: Transcript | None = None) -> None:
         super().__init__()
-        self._transcript = transcript
+        self._transcript = transcript or Transcript(Redactor(), time.monotonic)  # A new one records nothing.
         self._tls_options = tls_options
         self.reuse_connections = True
 
@@ -199,9 +200,18 @@ def _record_response(transcript: Transcript, response: requests.Response, body: 
     transcript.received("HTTP", response.status_code, response.reason, data=fields)
 
 
-class _DeviceSession(requests.Session):
+class _NoRedirectSession(requests.Session):
     def get_redirect_target(self, resp: requests.Response) -> None:
         """Report no redirects. `DeviceClient` decides which ones are safe to follow."""
+
+
+def new_session(adapter: LimitedAdapter) -> requests.Session:
+    """Return a session that sends all requests through the adapter, follows no redirects and uses no proxy."""
+    session = _NoRedirectSession()
+    session.trust_env = False  # A proxy from the environment would receive the credentials.
+    for scheme in ("http://", "https://"):
+        session.mount(scheme, adapter)
+    return session
 
 
 class DeviceClient:
@@ -237,11 +247,8 @@ class DeviceClient:
         self._handshake_fix = "Check that this port uses TLS"
         if not device.legacy_tls:
             self._handshake_fix += ". For old firmware, set legacyTls: true"
-        self._adapter = _DeviceAdapter(_tls_options(device, context), context.transcript)
-        self._session = _DeviceSession()
-        self._session.trust_env = False  # A proxy from the environment would receive the credentials.
-        for scheme in ("http://", "https://"):
-            self._session.mount(scheme, self._adapter)
+        self._adapter = LimitedAdapter(_tls_options(device, context), context.transcript)
+        self._session = new_session(self._adapter)
 
     def get(self, path: str) -> object:
         """Send a GET that does not change the power state. The result and errors are those of `request`."""

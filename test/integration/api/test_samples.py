@@ -44,4 +44,11 @@ def contains(actual, expected):
 
 def test_every_user_facing_kind_has_a_sample():
     kinds = {manifest.values[0]["kind"] for manifest in manifests()}
-    assert kinds == {"Group", "Node", "NodeClaim", "ScheduledMachine"}
+    assert kinds == {
+        "Group",
+        "Node",
+        "NodeClaim",
+        "ScheduledMachine",
+        "TimeBasedSpotSchedule",
+        "PrometheusSpotSchedule",
+    }

@@ -13,6 +13,7 @@ import orjson
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.partial import from_stored_json
+from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.lifecycle.lock import LockHeldError
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
     from kube_sandbox.apiserver.store import Store
 
-WATCHED_KINDS = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job)
+WATCHED_KINDS = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job, *spotschedules.KINDS)
 _MAX_RECONCILES_PER_TICK = 2000
 """More reconciles than this without time passing indicate a hot loop."""
 _IMMEDIATE_SECONDS = 0.05

@@ -30,6 +30,7 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ScheduleException,
     SpotScheduleStatus,
     TimeWindow,
+    Windows,
     WorkloadClusterRef,
     enabled_patch,
 )
@@ -68,6 +69,7 @@ __all__ = [
     "ScheduledMachineStatus",
     "SpotScheduleStatus",
     "TimeWindow",
+    "Windows",
     "WorkloadClusterRef",
     "enabled_patch",
 ]

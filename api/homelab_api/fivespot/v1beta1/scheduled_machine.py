@@ -80,9 +80,9 @@ class ScheduleException(KubeModel):
     """A range of days on which no window is open, in the schedule's time zone."""
 
     from_: Annotated[str, Bounds(max_length=16)] = Field(alias="from")
-    """First day, for example `"2026-12-24"`."""
+    """First day, for example `"2026-12-24"`, or `"12-24"` for every year."""
     to: Annotated[str, Bounds(max_length=16)] = ""
-    """Last day (inclusive). Defaults to `from`."""
+    """Last day (inclusive), in the same format. Defaults to `from`. A yearly range can cross the new year."""
     reason: Annotated[str, Bounds(max_length=256)] = ""
     """Human-readable reason."""
 
@@ -114,7 +114,24 @@ _ProviderApiVersion: TypeAlias = Annotated[
 ]
 
 
-class Schedule(KubeModel):
+class Windows(KubeModel):
+    """Open times: `daysOfWeek` and `hoursOfDay`, plus `windows`, minus `exceptions`."""
+
+    days_of_week: _Ranges = Field(default_factory=list)
+    """Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas."""
+    hours_of_day: _Ranges = Field(default_factory=list)
+    """Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas."""
+    windows: Annotated[list[TimeWindow], ListType("atomic"), Bounds(max_items=64)] = Field(default_factory=list)
+    """Time ranges with minute precision, in addition to `hoursOfDay`."""
+    exceptions: Annotated[list[ScheduleException], ListType("atomic"), Bounds(max_items=512)] = Field(
+        default_factory=list
+    )
+    """Days on which no window is open."""
+    timezone: Annotated[str, Bounds(max_length=64)] = "UTC"
+    """Time zone of the schedule, for example `Europe/Berlin`."""
+
+
+class Schedule(Windows):
     """When the machine is in the cluster: either inline windows, or a reference to a schedule provider.
 
     The inline windows are `daysOfWeek` and `hoursOfDay`, plus `windows`, minus `exceptions`. A reference consists of
@@ -129,18 +146,6 @@ class Schedule(KubeModel):
     """Kind of the schedule provider, for example `TimeBasedSpotSchedule`."""
     name: DnsSubdomain | None = None
     """Name of the schedule provider, in the namespace of the ScheduledMachine."""
-    days_of_week: _Ranges = Field(default_factory=list)
-    """Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas."""
-    hours_of_day: _Ranges = Field(default_factory=list)
-    """Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas."""
-    windows: Annotated[list[TimeWindow], ListType("atomic"), Bounds(max_items=64)] = Field(default_factory=list)
-    """Time ranges with minute precision, in addition to `hoursOfDay`."""
-    exceptions: Annotated[list[ScheduleException], ListType("atomic"), Bounds(max_items=512)] = Field(
-        default_factory=list
-    )
-    """Days on which no window is open."""
-    timezone: Annotated[str, Bounds(max_length=64)] = "UTC"
-    """Time zone of the schedule, for example `Europe/Berlin`."""
     enabled: bool = True
     """Whether the schedule is enabled. Do not set this field in Git, because a reclaim sets it to false."""
 

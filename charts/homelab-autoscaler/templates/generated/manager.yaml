@@ -97,6 +97,12 @@ spec:
             {{- range .Values.nodes.allowed }}
             - '--allowed-node={{ . }}'
             {{- end }}
+            {{- range $name, $server := .Values.prometheusSchedules.servers }}
+            - '--prometheus-server={{ $name }}={{ $server.url }}'
+            {{- end }}
+            {{- if .Values.prometheusSchedules.servers }}
+            - --prometheus-credentials=/etc/prometheus-servers
+            {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -180,6 +186,13 @@ spec:
               name: webhook-client-ca
               readOnly: true
             {{- end }}
+            {{- range $name, $server := .Values.prometheusSchedules.servers }}
+            {{- with $server.secretName }}
+            - name: 'prometheus-{{ $name }}'
+              mountPath: '/etc/prometheus-servers/{{ $name }}'
+              readOnly: true
+            {{- end }}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -219,6 +232,15 @@ spec:
         - configMap:
             name: homelab-autoscaler-webhook-client-ca
           name: webhook-client-ca
+        {{- end }}
+        {{- range $name, $server := .Values.prometheusSchedules.servers }}
+        {{- with $server.secretName }}
+        - name: 'prometheus-{{ $name }}'
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 288
+            optional: true
+        {{- end }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -182,3 +182,34 @@ webhooks:
         scope: Namespaced
     sideEffects: None
     timeoutSeconds: 3
+  - admissionReviewVersions:
+      - v1
+    clientConfig:
+      service:
+        name: homelab-autoscaler-webhook
+        namespace: '{{ .Release.Namespace }}'
+        path: /validate-timebasedspotschedules
+        port: 443
+    failurePolicy: Ignore
+    matchConditions:
+      - expression: 'request.operation == "CREATE" || object.spec != oldObject.spec'
+        name: the-spec-changes
+      - expression: '!has(object.metadata.deletionTimestamp)'
+        name: not-being-deleted
+      - expression: 'request.userInfo.username != "system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}"'
+        name: not-the-manager
+    matchPolicy: Equivalent
+    name: timebasedspotschedule-v1alpha1.kb.io
+    rules:
+      - apiGroups:
+          - spotschedules.5spot.finos.org
+        apiVersions:
+          - v1alpha1
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - timebasedspotschedules
+        scope: Namespaced
+    sideEffects: None
+    timeoutSeconds: 3

@@ -1,0 +1,232 @@
+"""The controllers of the schedule providers TimeBasedSpotSchedule and PrometheusSpotSchedule.
+
+Each reconcile makes at most one write, to the object's own status, so a crash leaves nothing unfinished. They also run
+in a dry run, which could otherwise not report what a ScheduledMachine would do. See docs/guides/schedule-providers.md.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from datetime import timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Final, Generic, TypeVar
+
+from homelab_api.meta import format_time
+from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
+from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ApiError, ControllerBuilder, Request, Result, ServerClock
+from homelab_autoscaler.runtime.controller.predicate import changed
+from homelab_autoscaler.schedule.shipped.answer import DISABLED, Answer, invalid_spec, ready_condition, status_patch
+from homelab_autoscaler.schedule.shipped.threshold import evaluate_value, find_spec_error
+from homelab_autoscaler.schedule.shipped.time_based import evaluate_windows
+from homelab_autoscaler.schedule.window import SEARCH_HORIZON
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.runtime import Manager
+    from homelab_autoscaler.runtime.controller.predicate import Predicate
+    from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
+
+S = TypeVar("S", TimeBasedSpotSchedule, PrometheusSpotSchedule)
+
+_WARNING_DEDUPE_SECONDS: Final = 86400.0
+_TAKEOVER_RETRY: Final = timedelta(minutes=1)
+"""A status that another controller keeps overwriting is written at most this often."""
+_TAKEOVER_WAIT: Final = timedelta(seconds=10)
+"""A running 5-Spot provider replaces a foreign status within this time."""
+_TAKEOVER: Final = Answer(
+    None, ScheduleProviderReason.ANOTHER_CONTROLLER, "checking that the controller that wrote this status has stopped"
+)
+_MIN_INTERVAL: Final = timedelta(seconds=1)
+_MIN_REFRESH: Final = timedelta(minutes=5)
+_POLLS_PER_REFRESH: Final = 5
+_REFRESH_MARGIN: Final = timedelta(minutes=1)
+"""A result stays valid this much longer than the poll that refreshes it, because a query can be slow."""
+
+
+class _ShippedReconciler(ABC, Generic[S]):
+    """What the reconcilers of both kinds have in common."""
+
+    kind: type[S]
+
+    def __init__(self, deps: ControllerDependencies, five_spot: ControllerDetector) -> None:
+        self._deps = deps
+        self._five_spot = five_spot
+
+    def reconcile(self, request: Request) -> Result:
+        """Reconcile one schedule provider."""
+        schedule = self._deps.cache.lister(self.kind).get(request.name, request.namespace)
+        if schedule is None or not self._is_responsible_for(schedule):
+            return Result()
+        # 5-Spot would act on the status, even while this operator is in a dry run.
+        if conflict := self._five_spot.describe_active_controller(self._deps.clock.now()):
+            self._warn(schedule, ScheduleProviderReason.ANOTHER_CONTROLLER, conflict)
+            return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())
+        requeue_at = self._update(schedule, self._deps.clock.now())
+        if requeue_at is None:
+            return Result()
+        # The write takes time, so the moment may have passed. A delay of zero would mean no requeue.
+        return Result(requeue_after=max(0.001, (requeue_at - self._deps.clock.now()).total_seconds()))
+
+    def _is_responsible_for(self, schedule: S) -> bool:
+        del schedule
+        return True
+
+    @abstractmethod
+    def _update(self, schedule: S, now: datetime) -> datetime | None:
+        """Update the status. Return when to do so again, or None to wait for a change to the object."""
+
+    def _write(self, schedule: S, answer: Answer, patch: JsonObject) -> None:
+        """Write the status if it has changed, and publish an event for a new answer or a new problem."""
+        try:
+            self._deps.client.patch_status(schedule, patch, resource_version=schedule.metadata.resource_version)
+        except ApiError as error:
+            if is_persistent_error(error):
+                self._warn(schedule, events.REQUEST_DENIED, f"the API server denied a request: {error.message}")
+            raise
+        previous = ready_condition(schedule)
+        if answer.active is None and (previous is None or previous.reason != answer.reason):
+            self._deps.recorder.event(schedule, "Warning", answer.reason, answer.message, dedupe=DEDUPE_BY_REASON)
+        elif answer.active not in {None, schedule.status.active}:
+            self._deps.recorder.event(schedule, "Normal", answer.reason, answer.message)
+
+    def _warn(self, schedule: S, reason: str, message: str) -> None:
+        self._deps.recorder.event(
+            schedule, "Warning", reason, message, dedupe=(message,), dedupe_window=_WARNING_DEDUPE_SECONDS
+        )
+
+
+class TimeBasedReconciler(_ShippedReconciler[TimeBasedSpotSchedule]):
+    """Reconciles TimeBasedSpotSchedules.
+
+    5-Spot's provider for this kind has no Lease. It is recognised by its Ready condition, which has no
+    `observedGeneration`, and it replaces any other status immediately.
+    """
+
+    kind = TimeBasedSpotSchedule
+
+    def __init__(self, deps: ControllerDependencies, five_spot: ControllerDetector) -> None:
+        super().__init__(deps, five_spot)
+        self._takeovers: dict[str, datetime] = {}
+        """When a foreign status was recently replaced, by UID. This controller has only one worker."""
+
+    def _update(self, schedule: TimeBasedSpotSchedule, now: datetime) -> datetime | None:
+        self._takeovers = {uid: at for uid, at in self._takeovers.items() if at <= now < at + _TAKEOVER_RETRY}
+        ready = ready_condition(schedule)
+        is_foreign = ready is not None and ready.observed_generation is None
+        if is_foreign and schedule.uid in self._takeovers:
+            message = "another controller overwrites the status. Stop 5-Spot's Deployment spot-schedule-time-based"
+            self._warn(schedule, ScheduleProviderReason.ANOTHER_CONTROLLER, message)
+            return self._takeovers[schedule.uid] + _TAKEOVER_RETRY
+        takeover_at = ready.last_transition_time if ready and ready.reason == _TAKEOVER.reason else None
+        if takeover_at is not None and takeover_at <= now < takeover_at + _TAKEOVER_WAIT:
+            return takeover_at + _TAKEOVER_WAIT
+        answer, change_at = evaluate_windows(schedule.spec, now)
+        if (
+            is_foreign
+            and answer.active != schedule.status.active
+            and (schedule.spec.windows or schedule.spec.exceptions)
+        ):
+            # 5-Spot ignores these fields. If it still runs, each write of `active` would power machines on and off.
+            answer, change_at = _TAKEOVER, None
+        patch = status_patch(schedule, answer, now) | {"nextTransitionTime": change_at and format_time(change_at)}
+        self._write(schedule, answer, patch)
+        if is_foreign:
+            self._takeovers[schedule.uid] = now
+        return change_at or now + SEARCH_HORIZON
+
+
+class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
+    """Reconciles the PrometheusSpotSchedules of one server, or with None, those whose server is not configured."""
+
+    kind = PrometheusSpotSchedule
+
+    def __init__(
+        self, deps: ControllerDependencies, five_spot: ControllerDetector, server: PrometheusServer | None
+    ) -> None:
+        super().__init__(deps, five_spot)
+        self._server = server
+
+    def _is_responsible_for(self, schedule: PrometheusSpotSchedule) -> bool:
+        return self._deps.options.prometheus_servers.get(schedule.spec.server) is self._server
+
+    def _update(self, schedule: PrometheusSpotSchedule, now: datetime) -> datetime | None:
+        spec, status = schedule.spec, schedule.status
+        interval = max(spec.interval, _MIN_INTERVAL)
+        value = self._read(schedule)
+        now = self._deps.clock.now()  # The query may have been slow.
+        if isinstance(value, Answer):
+            self._write(schedule, value, status_patch(schedule, value, now) | {"value": None, "validUntil": None})
+            return now + interval if spec.enabled and self._server is not None else None
+        answer, held_until = evaluate_value(spec, status, value, now)
+        patch = status_patch(schedule, answer, now)
+        # A status that only has a new value is not written until it would expire before the next poll.
+        next_poll_end = now + interval + _REFRESH_MARGIN
+        valid_until = next_poll_end + max(_MIN_REFRESH, _POLLS_PER_REFRESH * interval)
+        stays_valid = status.valid_until is not None and next_poll_end < status.valid_until <= valid_until
+        if not stays_valid or patch != status.to_replacement_patch():
+            patch |= {"value": f"{value:.12g}", "validUntil": format_time(valid_until.replace(microsecond=0))}
+            self._write(schedule, answer, patch)
+        return min(now + interval, held_until or valid_until)
+
+    def _read(self, schedule: PrometheusSpotSchedule) -> float | Answer:
+        """Return the value of the query, or the answer if it does not depend on a value."""
+        spec = schedule.spec
+        if not spec.enabled:
+            return DISABLED
+        if error := find_spec_error(spec):
+            return invalid_spec(error)
+        if self._server is None:
+            known = ", ".join(sorted(self._deps.options.prometheus_servers))
+            message = (
+                f'spec.server: "{spec.server}" is not configured. Add it to the Helm value prometheusSchedules.servers '
+                f"(flag --prometheus-server){f', or use one of: {known}' if known else ''}"
+            )
+            return Answer(None, ScheduleProviderReason.SERVER_NOT_CONFIGURED, message)
+        return self._server.read(spec)
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the controllers. Each Prometheus server has its own, so that a slow server delays no other."""
+    five_spot = ControllerDetector(deps.client, FIVE_SPOT)
+    _register(manager, deps, "time-based-schedule", TimeBasedReconciler(deps, five_spot))
+    # A status update must not cause another query.
+    spec_changed = changed(lambda schedule: schedule.metadata.generation)
+    _register(manager, deps, "prometheus-schedule", PrometheusReconciler(deps, five_spot, None), spec_changed)
+    for name, server in deps.options.prometheus_servers.items():
+        reconciler = PrometheusReconciler(deps, five_spot, server)
+        _register(manager, deps, f"prometheus-schedule-{name}", reconciler, spec_changed, deps.options.workers)
+
+
+def _register(
+    manager: Manager,
+    deps: ControllerDependencies,
+    name: str,
+    reconciler: _ShippedReconciler[S],
+    predicate: Predicate | None = None,
+    workers: int = 1,
+) -> None:
+    kind = reconciler.kind
+    controller = (
+        ControllerBuilder(manager, name)
+        .for_(kind, predicate, namespace=deps.options.schedule_namespace)
+        .with_options(workers=workers)
+        .complete(deps.with_denial_reporting(reconciler, name, partial(_denial_key, kind.resource.plural)))
+    )
+
+    def requeue_all(_: float) -> None:
+        # The clock has jumped, and the requeue delays were computed with the old time.
+        for schedule in manager.cache.lister(kind).list():
+            controller.enqueue(Request(schedule.namespace, schedule.name))
+
+    if isinstance(manager.clock, ServerClock):
+        manager.clock.on_jump(requeue_all)
+
+
+def _denial_key(plural: str, request: Request) -> DenialKey:
+    return DenialKey(request.namespace, f"{plural}/{request.name}")

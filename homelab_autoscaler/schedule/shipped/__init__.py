@@ -1,0 +1,1 @@
+"""The schedule providers that ship with the operator. See docs/guides/schedule-providers.md."""
