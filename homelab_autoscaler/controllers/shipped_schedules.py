@@ -200,7 +200,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     _register(manager, deps, "prometheus-schedule", PrometheusReconciler(deps, five_spot, None), spec_changed)
     for name, server in deps.options.prometheus_servers.items():
         reconciler = PrometheusReconciler(deps, five_spot, server)
-        _register(manager, deps, f"prometheus-schedule-{name}", reconciler, spec_changed, deps.options.workers)
+        _register(manager, deps, f"prometheus-schedule-{name}", reconciler, spec_changed, workers=deps.options.workers)
 
 
 def _register(
@@ -209,6 +209,7 @@ def _register(
     name: str,
     reconciler: _ShippedReconciler[S],
     predicate: Predicate | None = None,
+    *,
     workers: int = 1,
 ) -> None:
     kind = reconciler.kind

@@ -13,6 +13,7 @@ from doc_snippets import documented_manifest
 from installed.cluster import InstalledCluster
 
 from homelab_api import names
+from homelab_api.crd import DEFINITIONS
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(300), pytest.mark.requirement("CLAIM-240", "SCHEDULE-38")]
@@ -21,7 +22,7 @@ ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
 
 
 def manifest(kind, name, spec, **metadata):
-    api_version = "5spot.finos.org/v1beta1" if kind == "ScheduledMachine" else f"{names.GROUP}/v2alpha1"
+    (api_version,) = (entry.model.resource.api_version for entry in DEFINITIONS if entry.model.resource.kind == kind)
     return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}
 
 
@@ -54,7 +55,7 @@ def argo_cd_health(obj):
 
 
 def all_argo_cd_health(world):
-    listed = world.kubectl("get", "pools,slots,scheduledmachines", "-n", POOLS_NAMESPACE, "-o", "json").stdout
+    listed = world.kubectl("get", "pools,slots,scheduledmachines,tbss,pss", "-n", POOLS_NAMESPACE, "-o", "json").stdout
     return {obj["metadata"]["name"]: argo_cd_health(obj) for obj in json.loads(listed)["items"]}
 
 
@@ -82,11 +83,13 @@ def test_health_checks_tell_healthy_progressing_and_broken_objects_apart(tmp_pat
         manifest("Group", "all-off", {}),
         slot("off", "all-off"),
         schedule("outside-window", "off", closed),
+        manifest("TimeBasedSpotSchedule", "inactive", closed),
     ]
     broken = [
         manifest("Group", "bad-freeze", {}, annotations={names.ANNOTATION_FREEZE: "soon"}),
         slot("no-group", "missing"),
         schedule("no-slot", "missing", closed),
+        manifest("PrometheusSpotSchedule", "no-server", {"query": "up", "activeWhen": "Above", "threshold": "0"}),
     ]
     with InstalledCluster(tmp_path) as world:
         # Nothing is healthy before the operator has seen it.

@@ -37,6 +37,15 @@ def test_pool_keeps_running_and_manually_started_machines_on_by_default():
     assert group["spec"] == {"adoptRunningMachines": True, "manualPowerOn": {"keepFor": "2h"}}
 
 
+def test_schedule_providers_are_rendered_with_their_kind():
+    values = {"timeBasedSchedules": {"nights": {"timezone": "UTC"}}, "prometheusSchedules": {"sun": {"query": "up"}}}
+    objects = yaml.safe_load_all(render(values).stdout)
+    assert {body["kind"]: (body["metadata"]["name"], body["spec"]) for body in objects} == {
+        "TimeBasedSpotSchedule": ("nights", {"timezone": "UTC"}),
+        "PrometheusSpotSchedule": ("sun", {"query": "up"}),
+    }
+
+
 def test_machine_in_two_groups_is_rejected():
     group = {"machines": {"a": {}}}
     assert "groups.one.machines and groups.two.machines" in render({"groups": {"one": group, "two": group}}).stderr

@@ -299,3 +299,18 @@ def test_hardened_values_select_the_bundled_autoscaler(helm):
     assert source["podSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
     assert "namespaceSelector" not in source
     assert pod["spec"]["nodeSelector"] == values["nodeSelector"]
+
+
+def test_prometheus_servers_become_flags_and_their_secrets_are_mounted(render):
+    servers = ("a.url=http://a:9090", "b.url=https://b/prometheus", "b.secretName=login")
+    rendered = objects(*render(*(f"prometheusSchedules.servers.{value}" for value in servers)))
+    pod = rendered["Deployment", OPERATOR_NAMESPACE, MANAGER]["spec"]["template"]["spec"]
+    (container,) = pod["containers"]
+    assert [flag for flag in container["args"] if flag.startswith("--prometheus")] == [
+        "--prometheus-server=a=http://a:9090",
+        "--prometheus-server=b=https://b/prometheus",
+        "--prometheus-credentials=/etc/prometheus-servers",
+    ]
+    (mount,) = (entry for entry in container["volumeMounts"] if "prometheus" in entry["name"])
+    assert mount["mountPath"] == "/etc/prometheus-servers/b"
+    assert [entry["secret"]["secretName"] for entry in pod["volumes"] if entry["name"] == mount["name"]] == ["login"]

@@ -43,7 +43,7 @@ SLOT_SCHEDULE = {
         "hoursOfDay": ["22-6"],
         "timezone": "Europe/Berlin",
         "windows": [{"days": ["sat"], "from": "09:30", "to": "24:00"}],
-        "exceptions": [{"from": "2026-03-04", "to": "9999-12-31"}],
+        "exceptions": [{"from": "2026-03-04", "to": "9999-12-31"}, {"from": "12-24", "to": "02-29"}],
     },
 }
 CLUSTER_API_SCHEDULE = {

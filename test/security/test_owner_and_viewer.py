@@ -76,13 +76,14 @@ def project_permissions(actor):
     status = actor.api.create("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", review)["status"]
     verbs = {}
     for rule in status["resourceRules"]:
-        if {names.GROUP, "5spot.finos.org", "*"} & set(rule["apiGroups"]):
+        if {names.GROUP, "5spot.finos.org", "spotschedules.5spot.finos.org", "*"} & set(rule["apiGroups"]):
             for resource in rule["resources"]:
                 verbs[resource] = verbs.get(resource, set()) | set(rule["verbs"]) - {"get", "list", "watch"}
     return verbs
 
 
-READS = dict.fromkeys(("groups", "nodes", "nodeclaims", "nodereclaims", "scheduledmachines"), frozenset())
+PROVIDERS = ("prometheusspotschedules", "timebasedspotschedules")
+READS = dict.fromkeys(("groups", "nodes", "nodeclaims", "nodereclaims", "scheduledmachines", *PROVIDERS), frozenset())
 MANAGE = {"create", "update", "patch", "delete"}
 WRITES_OF_ROLE = {
     "view": {},
@@ -92,7 +93,7 @@ WRITES_OF_ROLE = {
     "homelab-autoscaler-operator": {"nodeclaims": {"create", "patch", "delete"}},
     "homelab-autoscaler-owner": {"nodereclaims": {"create", "delete", "reclaim"}},
     "homelab-autoscaler-admin": {
-        **dict.fromkeys(("groups", "nodes"), MANAGE),
+        **dict.fromkeys(("groups", "nodes", *PROVIDERS), MANAGE),
         **dict.fromkeys(("nodeclaims", "scheduledmachines"), MANAGE | {"force"}),
         **dict.fromkeys(("nodes/status", "nodeclaims/status"), frozenset({"patch"})),
     },

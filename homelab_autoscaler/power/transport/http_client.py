@@ -147,12 +147,14 @@ class LimitedAdapter(HTTPAdapter):
         self.reuse_connections = True
 
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
+        """Return a connection pool whose responses are limited."""
         pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
         pool.ConnectionCls = _LimitedHttpsConnection if pool.scheme == "https" else _LimitedHttpConnection
         pool.conn_kw["socket_options"] = _SOCKET_OPTIONS
         return pool
 
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> tuple[Any, Any]:
+        """Use the TLS options of this adapter instead of those of the request."""
         host, _ = super().build_connection_pool_key_attributes(request, verify, cert)
         return host, self._tls_options
 
@@ -160,6 +162,7 @@ class LimitedAdapter(HTTPAdapter):
         """Do nothing. The base class would trust the public CAs of `certifi` in addition to the configured CA."""
 
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
+        """Send the request and read the whole response."""
         if not self.reuse_connections:
             self.close()  # Drops the pooled connections, so that this request opens a new one.
         _record_request(self._transcript, request)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import math
 from contextlib import closing
 from dataclasses import dataclass
-from datetime import timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -25,6 +24,7 @@ from homelab_autoscaler.power.transport.tls import context_for_pem
 from homelab_autoscaler.schedule.shipped.answer import Answer
 
 if TYPE_CHECKING:
+    from datetime import timedelta
     from pathlib import Path
 
     from homelab_api.spotschedules.v1alpha1 import PrometheusSpotScheduleSpec

@@ -17,12 +17,14 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 import pytest
+from harness.shipped_schedules import create_provider
 from virtual.denials import DENIAL_RESPONSES, RBAC_DENIAL, RequestDenier, RequestPattern
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
+from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
 from homelab_autoscaler.runtime import MergePatch
@@ -64,6 +66,7 @@ REQUESTS = {
     "group status": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+/status"), "boot shutdown adoption return"),
     "schedule metadata": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+"), "hours"),
     "schedule status": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+/status"), "hours"),
+    "schedule provider status": (RequestPattern("PATCH", r".*spotschedules/[^/]+/status"), "provided"),
     "job create": (RequestPattern("POST", r".*/jobs"), "boot shutdown drain return"),
     "job dry run": (RequestPattern("POST", r".*/jobs", dry_run=True), "shutdown return"),
     "job create after its dry run": (RequestPattern("POST", r".*/jobs", dry_run=False), "boot shutdown drain return"),
@@ -216,6 +219,15 @@ def schedule_window(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "23:00"}]})
 
 
+def provided_window(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Create a schedule that follows a TimeBasedSpotSchedule whose window is open."""
+    deny()
+    reference = create_provider(
+        cluster.client, "lab", TimeBasedSpotSchedule, windows=[{"from": "09:00", "to": "23:00"}]
+    )
+    cluster.apply_schedule(schedule=reference)
+
+
 OPERATIONS = {
     "boot": boot,
     "gate": readiness_gate,
@@ -226,12 +238,13 @@ OPERATIONS = {
     "cancelled": cancelled,
     "collection": claim_expiry,
     "hours": schedule_window,
+    "provided": provided_window,
     "taken": agent_reclaim,
     "visit": power_button_reclaim,
     "woken": resume,
 }
 """Each function brings the cluster to the start of its operation and calls `deny()` where the denial begins."""
-ENDS_IN_SERVICE = {"boot", "gate", "adoption", "hours", "woken"}
+ENDS_IN_SERVICE = {"boot", "gate", "adoption", "hours", "provided", "woken"}
 """Operations that end with the machine in service."""
 
 

@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 import yaml
 from harness.pool import PoolClient
+from harness.shipped_schedules import PROVIDER, create_provider
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT
 
 from homelab_api import names
@@ -12,6 +13,7 @@ from homelab_api.core import ConfigMap, CoreNode, Job, PersistentVolumeClaim, Po
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.fivespot.v1beta1 import MachinePhase, ScheduledMachine
+from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.claim.names import next_claim_name
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
@@ -115,6 +117,16 @@ def exercise_schedule(installed, pool):
     pool.until("the schedule is followed", lambda: phase() is MachinePhase.PENDING)
 
 
+def exercise_shipped_schedules(installed, pool):
+    """Create a schedule provider of each kind, and wait for its status."""
+    query = {"query": "up", "activeWhen": "Above", "threshold": "0"}
+    for kind, spec in ((TimeBasedSpotSchedule, {}), (PrometheusSpotSchedule, query)):
+        create_provider(installed.client, POOLS_NAMESPACE, kind, **spec)
+        pool.until(
+            "a status", lambda kind=kind: installed.client.get(kind, PROVIDER, POOLS_NAMESPACE).status.conditions
+        )
+
+
 def exercise_reclaim(installed, pool, machine, node):
     """Reclaim the machine as the agent would, then return it to the cluster."""
 
@@ -197,6 +209,7 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
         pool.until("the claim reports the denied pod", lambda: any("no pods" in text for text in denial_messages(pool)))
         inspected.clear_faults()
         exercise_schedule(inspected, pool)
+        exercise_shipped_schedules(inspected, pool)
         reclaim_unmanaged_node(inspected, pool)
         pool.until("on", lambda: [claim.phase for claim in pool.claims()] == ["ready"])
 

@@ -3,10 +3,12 @@
 import re
 
 import pytest
+from harness.shipped_schedules import create_provider
 from installed.claims import claim_body, create_claim
 from installed.cluster import MANAGER_USER
 
 from homelab_api.core.admission import ValidatingWebhookConfiguration
+from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
@@ -119,3 +121,16 @@ def test_reapplying_manifests_keeps_ca_bundle(installed):
     assert None not in before
     installed.apply()
     assert bundles() == before
+
+
+@pytest.mark.usefixtures("manager")
+def test_invalid_schedule_provider_is_rejected_with_field_value_and_fix(user_client):
+    def rejection(kind, **spec):
+        return api_error(lambda: create_provider(user_client, POOLS_NAMESPACE, kind, **spec)).message
+
+    message = rejection(TimeBasedSpotSchedule, timezone="berlin")
+    assert 'spec.timezone: Invalid value: "berlin" is not a known time zone: use "Europe/Berlin"' in message
+    fields = {"threshold": "0,5", "hysteresis": "-1", "interval": "5ms"}
+    message = rejection(PrometheusSpotSchedule, query="up", activeWhen="Above", **fields)
+    for field, value in fields.items():
+        assert re.search(f'spec.{field}: [^,]*"{value}" [a-z ]+: (use|remove)', message), message

@@ -24,6 +24,7 @@ from homelab_autoscaler.runtime import (
 )
 
 if TYPE_CHECKING:
+    from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
 
 LEASE_NAME = "manager"
@@ -44,6 +45,7 @@ class InProcessManager:
         armed: bool = True,
         lease: str = LEASE_NAME,
         cluster_api: bool = False,
+        prometheus_servers: dict[str, PrometheusServer] | None = None,
     ) -> None:
         options = ManagerOptions(
             config=load_config(kubeconfig),
@@ -63,7 +65,13 @@ class InProcessManager:
         self._index = PoolIndex()
         self._feed = IndexUpdater(self.manager.cache, self._index, namespace)
         self._provider_pool = PoolState(self._index, SystemClock(), settings, namespace)
-        setup_controllers(self.manager, settings, ControllerOptions(namespace=namespace, cluster_api=cluster_api))
+        setup_controllers(
+            self.manager,
+            settings,
+            ControllerOptions(
+                namespace=namespace, cluster_api=cluster_api, prometheus_servers=prometheus_servers or {}
+            ),
+        )
         self.stop = StopSignal()
         self.failure: BaseException | None = None
         self._killed = threading.Event()

@@ -18,6 +18,7 @@ from harness.cluster import CRDS
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
 from homelab_autoscaler.claim.sources import SOURCES
@@ -545,6 +546,8 @@ class VirtualCluster:
         index = PoolIndex()
         assert self.operator is not None
         for kind in WATCHED_KINDS:
+            if kind in spotschedules.KINDS:
+                continue
             for obj in self.operator.cache.of[kind].list():
                 index.put(obj)
         clock = self.operator.clock

@@ -10,6 +10,7 @@ import logging
 import os
 import time
 import zlib
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
@@ -32,6 +33,7 @@ from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
 from virtual.dry_run import predict
 from virtual.operator import OperatorKilled
+from virtual.prometheus import FakePrometheus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -62,6 +64,7 @@ class FaultyCluster(VirtualCluster):
         super().__init__()
         # Disable the power status probe. It runs minutes after an operation, which is after a faulted run has ended.
         self.settings = self.settings.model_copy(update={"probe_after": 0.0})
+        self.assembly = replace(self.assembly, prometheus_servers={"default": FakePrometheus(self.clock)})
         self.names = NameNormalizer(NAMESPACE)
         self.injectors: list[FaultInjector] = []
         self.record = RunRecord(NAMESPACE)

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
+from homelab_api.spotschedules.v1alpha1 import ScheduleProviderReason
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, Reason, ReclaimCondition, SlotCondition
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 
@@ -23,6 +24,7 @@ DOCUMENTED_ENUMS = (
     ReclaimCondition,
     MachineCondition,
     MachineReason,
+    ScheduleProviderReason,
 )
 REPORTING_PACKAGES = (
     "slot",

@@ -42,8 +42,8 @@ class FaultPlan:
 
     @property
     def is_schedule_write(self) -> bool:
-        """Whether the write concerns a ScheduledMachine, or creates or ends a claim."""
-        fragments = ("scheduledmachines/", "POST nodeclaims", "DELETE nodeclaims", "end-reason")
+        """Whether the write concerns a ScheduledMachine or its provider, or creates or ends a claim."""
+        fragments = ("scheduledmachines/", "spotschedules/", "POST nodeclaims", "DELETE nodeclaims", "end-reason")
         return any(fragment in self.point.write for fragment in fragments)
 
     @property

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 from harness.scenarios.lifecycle import Scenario, wait_until_off, wait_until_ready
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN, LONG_OVERRIDE, ScheduleClient
 from harness.schedule_provider import NOT_READY, REFERENCE, ThirdPartyProvider
+from harness.shipped_schedules import create_provider
+from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Call
 
 if TYPE_CHECKING:
@@ -214,6 +216,23 @@ def schedule_deleted_during_drain(pool: PoolClient, machine: str) -> None:
     _delete_schedule(pool)
 
 
+def time_based_provider_opens_and_closes(pool: PoolClient, machine: str) -> None:
+    """The machine follows the window of a TimeBasedSpotSchedule."""
+    reference = create_provider(pool.client, pool.namespace, TimeBasedSpotSchedule, windows=[_window(pool, 1, 9)])
+    ScheduleClient(pool).define(machine, reference, **_NO_GRACE)
+    _wait_until_active(pool)
+    _wait_until_unclaimed(pool)
+
+
+def prometheus_provider_crosses_threshold(pool: PoolClient, machine: str) -> None:
+    """The value of a PrometheusSpotSchedule passes its threshold, and the minimum on time delays the shutdown."""
+    spec = {"query": "time()", "activeWhen": "Below", "threshold": f"{pool.now().timestamp() + 90:.0f}"}
+    reference = create_provider(pool.client, pool.namespace, PrometheusSpotSchedule, minOnTime="8m", **spec)
+    ScheduleClient(pool).define(machine, reference, **_NO_GRACE)
+    _wait_until_active(pool)
+    _wait_until_unclaimed(pool)
+
+
 def start_in_open_window(pool: PoolClient, machine: str) -> None:
     """Create an always-open schedule and wait until the machine is ready."""
     ScheduleClient(pool).define(machine, ALWAYS_OPEN, nodeDrainTimeout=f"{pool.short_delay}s")
@@ -322,6 +341,8 @@ SCHEDULE_SCENARIOS: Final = (
         benign=(r"slot .*/return-until",),
     ),
     Scenario(on_demand_claim, wait_for_end=_off_in_phase("Inactive")),
+    Scenario(time_based_provider_opens_and_closes, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
+    Scenario(prometheus_provider_crosses_threshold, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
     _with_open_window(schedule_deleted_during_window),
     _with_open_window(schedule_deleted_during_grace),
     _with_open_window(schedule_deleted_during_drain, group={"drain": {"onTimeout": "Force"}}),

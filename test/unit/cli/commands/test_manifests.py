@@ -53,7 +53,15 @@ def test_wake_on_lan_prints_policies_and_namespaces():
 
 
 def test_crds_prints_every_crd():
-    kinds = {"Group", "Node", "NodeClaim", "NodeReclaim", "ScheduledMachine"}
+    kinds = {
+        "Group",
+        "Node",
+        "NodeClaim",
+        "NodeReclaim",
+        "ScheduledMachine",
+        "TimeBasedSpotSchedule",
+        "PrometheusSpotSchedule",
+    }
     assert {body["spec"]["names"]["kind"] for body in run_manifests("crds")} == kinds
 
 
