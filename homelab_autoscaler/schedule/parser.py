@@ -87,7 +87,7 @@ _MAX_COMPARED_LENGTH: Final = 64
 """Limits the cost of the fuzzy search for a time zone."""
 _MIN_SIMILARITY: Final = 0.8
 
-_HOURS_HINT: Final = "use whole hours from 0 to 23, such as 9 or 9-17. For minutes, use the field windows"
+_HOURS_HINT: Final = "use whole hours from 0 to 23, such as 9 or 9-17. For minutes, use windows instead"
 _WHOLE_DAY_HINT: Final = "For a whole day, use 00:00 to 24:00"
 _END_TIME_HINT: Final = "use HH:MM, from 00:00 to 24:00"
 _DATE_HINT: Final = "use YYYY-MM-DD, such as 2026-12-24, or MM-DD for every year"

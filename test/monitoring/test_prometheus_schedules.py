@@ -17,9 +17,9 @@ from prometheus_client import CollectorRegistry, Metric, start_http_server
 
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, PrometheusSpotScheduleSpec
 from homelab_autoscaler.runtime.certs.pki import create_ca, issue_server_certificate
-from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
 from kube_sandbox.net import free_port
+from kube_sandbox.testing.sync import eventually
 
 pytestmark = [pytest.mark.monitoring, pytest.mark.timeout(300)]
 
@@ -92,7 +92,7 @@ def server(tmp_path_factory, exporter):
     server = PrometheusServer("default", f"https://127.0.0.1:{port}/", directory, timeout=60)
     process = ServerProcess(["prometheus", *flags], directory / "log", lambda: read(server, "1") == 1)
     try:
-        eventually(lambda: read(server, "delayed") == 7, timeout=120, interval=0.5)
+        eventually(lambda: read(server, "delayed") == 7, "the first scrape", 120, poll_interval=0.5)
         yield server
     finally:
         process.stop()
@@ -163,7 +163,7 @@ def test_machine_follows_the_metric_while_another_server_hangs(server, exporter,
                 return [entry.reason for entry in status.conditions]
 
             exporter.watts = watts
-            eventually(lambda: reasons() == [reason], timeout=120, interval=0.2)
+            eventually(lambda: reasons() == [reason], reason, 120, poll_interval=0.2)
 
         reference = create_provider(pool.client, pool.namespace, PrometheusSpotSchedule, **spec)
         schedule.define(harness.machine, reference, gracefulShutdownTimeout="0s")

@@ -106,7 +106,8 @@ class PrometheusServer:
     def _get(self, parameters: dict[str, str | float]) -> requests.Response:
         try:
             ca_pem, token, username, password = map(self._read_file, ("ca.crt", "token", "username", "password"))
-            tls_options = {"ssl_context": context_for_pem(ca_pem)} if ca_pem else {}
+            # Comments in a CA bundle may have characters that the ssl module rejects.
+            tls_options = {"ssl_context": context_for_pem(ca_pem.encode("ascii", "replace").decode())} if ca_pem else {}
         except (OSError, ValueError) as error:
             raise _QueryError(
                 f'cannot read the CA or the credentials of server "{self.name}" ({describe_error(error)}). {self._fix}'
@@ -146,7 +147,7 @@ def _single_sample(subject: str, data: object) -> _Sample:
             f"{subject} returned several series. Select one by its labels, or combine them, for example with sum()",
             ScheduleProviderReason.INVALID_RESULT,
         )
-    pair = result if result_type == "scalar" else json_list(result, 0, "value")
+    pair = json_list(result, 0, "value") if result_type == "vector" else result if result_type == "scalar" else []
     try:
         evaluated_at, value = (float(json_text(pair, index)) for index in (0, 1))
     except ValueError:

@@ -27,8 +27,8 @@ OFFICE = ScheduledMachine.from_json(yaml.safe_load(BLOCKS[0][1]))
 
 
 def test_all_examples_are_found():
-    assert len(EXAMPLES) == 5
-    assert sum(kind == "yaml" for kind, _ in BLOCKS) == 6
+    assert len(EXAMPLES) == 6
+    assert sum(kind == "yaml" for kind, _ in BLOCKS) == 7
 
 
 @pytest.mark.parametrize(("text", "expected"), EXAMPLES)

@@ -170,7 +170,7 @@ INVALID_SCHEDULES = {
         with_schedule(daysOfWeek=["mon"], hoursOfDay=["9:30-17"]),
         "hoursOfDay[0]",
         "9:30-17",
-        "schedule.windows",
+        "use windows",
     ),
     "non-ASCII digits": (with_schedule(daysOfWeek=["mon"], hoursOfDay=["٩"]), "hoursOfDay[0]", "٩", "from 0 to 23"),
     "a zone in lower case": (
