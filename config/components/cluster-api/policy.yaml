@@ -58,17 +58,6 @@ spec:
       resources:
       - '*/*'
       scope: '*'
-    - apiGroups:
-      - spotschedules.5spot.finos.org
-      apiVersions:
-      - '*'
-      operations:
-      - CREATE
-      - UPDATE
-      - DELETE
-      resources:
-      - '*/*'
-      scope: '*'
   matchConditions:
   - name: is-operator
     expression: request.userInfo.username == 'system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'

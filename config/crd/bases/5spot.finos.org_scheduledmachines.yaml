@@ -51,38 +51,6 @@ spec:
                 description: When the machine is in the cluster.
                 type: object
                 properties:
-                  apiVersion:
-                    description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
-                    type: string
-                    maxLength: 253
-                    minLength: 1
-                    x-kubernetes-validations:
-                    - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
-                      message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
-                        as in spotschedules.5spot.finos.org/v1alpha1'
-                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the
-                        group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
-                  kind:
-                    description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
-                    type: string
-                    maxLength: 63
-                    minLength: 1
-                    x-kubernetes-validations:
-                    - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
-                      message: 'not a kind: use letters and digits, with an upper-case letter first'
-                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
-                        letter first'''
-                  name:
-                    description: Name of the schedule provider, in the namespace of the ScheduledMachine.
-                    type: string
-                    maxLength: 253
-                    minLength: 1
-                    x-kubernetes-validations:
-                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
-                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
-                        or digit at each end'
-                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
-                        dashes and dots, with a letter or digit at each end'''
                   daysOfWeek:
                     description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                       by commas.
@@ -137,11 +105,12 @@ spec:
                       type: object
                       properties:
                         from:
-                          description: First day, for example `"2026-12-24"`.
+                          description: First day, for example `"2026-12-24"`, or `"12-24"` for every year.
                           type: string
                           maxLength: 16
                         to:
-                          description: Last day (inclusive). Defaults to `from`.
+                          description: Last day (inclusive), in the same format. Defaults to `from`. A yearly range
+                            can cross the new year.
                           type: string
                           maxLength: 16
                         reason:
@@ -157,6 +126,38 @@ spec:
                     type: string
                     maxLength: 64
                     default: UTC
+                  apiVersion:
+                    description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
+                      message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
+                        as in spotschedules.5spot.finos.org/v1alpha1'
+                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the
+                        group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+                  kind:
+                    description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
+                    type: string
+                    maxLength: 63
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
+                      message: 'not a kind: use letters and digits, with an upper-case letter first'
+                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
+                        letter first'''
+                  name:
+                    description: Name of the schedule provider, in the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
                   enabled:
                     description: Whether the schedule is enabled. Do not set this field in Git, because a reclaim
                       sets it to false.
@@ -884,38 +885,6 @@ spec:
                 description: When the machine is in the cluster.
                 type: object
                 properties:
-                  apiVersion:
-                    description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
-                    type: string
-                    maxLength: 253
-                    minLength: 1
-                    x-kubernetes-validations:
-                    - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
-                      message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
-                        as in spotschedules.5spot.finos.org/v1alpha1'
-                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the
-                        group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
-                  kind:
-                    description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
-                    type: string
-                    maxLength: 63
-                    minLength: 1
-                    x-kubernetes-validations:
-                    - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
-                      message: 'not a kind: use letters and digits, with an upper-case letter first'
-                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
-                        letter first'''
-                  name:
-                    description: Name of the schedule provider, in the namespace of the ScheduledMachine.
-                    type: string
-                    maxLength: 253
-                    minLength: 1
-                    x-kubernetes-validations:
-                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
-                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
-                        or digit at each end'
-                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
-                        dashes and dots, with a letter or digit at each end'''
                   daysOfWeek:
                     description: Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated
                       by commas.
@@ -970,11 +939,12 @@ spec:
                       type: object
                       properties:
                         from:
-                          description: First day, for example `"2026-12-24"`.
+                          description: First day, for example `"2026-12-24"`, or `"12-24"` for every year.
                           type: string
                           maxLength: 16
                         to:
-                          description: Last day (inclusive). Defaults to `from`.
+                          description: Last day (inclusive), in the same format. Defaults to `from`. A yearly range
+                            can cross the new year.
                           type: string
                           maxLength: 16
                         reason:
@@ -990,6 +960,38 @@ spec:
                     type: string
                     maxLength: 64
                     default: UTC
+                  apiVersion:
+                    description: API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$')
+                      message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org,
+                        as in spotschedules.5spot.finos.org/v1alpha1'
+                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the
+                        group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
+                  kind:
+                    description: Kind of the schedule provider, for example `TimeBasedSpotSchedule`.
+                    type: string
+                    maxLength: 63
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
+                      message: 'not a kind: use letters and digits, with an upper-case letter first'
+                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case
+                        letter first'''
+                  name:
+                    description: Name of the schedule provider, in the namespace of the ScheduledMachine.
+                    type: string
+                    maxLength: 253
+                    minLength: 1
+                    x-kubernetes-validations:
+                    - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                      message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                        or digit at each end'
+                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                        dashes and dots, with a letter or digit at each end'''
                   enabled:
                     description: Whether the schedule is enabled. Do not set this field in Git, because a reclaim
                       sets it to false.

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
+from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import KindNotServedError, SystemClock, TooManyRequestsError
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch, Watch
@@ -43,6 +44,8 @@ RECORDED_KINDS: dict[tuple[str, str], str] = {
         (NodeReclaim, "reclaim"),
         (Group, "group"),
         (ScheduledMachine, "schedule"),
+        (TimeBasedSpotSchedule, "provider"),
+        (PrometheusSpotSchedule, "provider"),
         (CoreNode, "node"),
         (Job, "job"),
         (Pod, "pod"),

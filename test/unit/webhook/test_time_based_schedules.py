@@ -18,7 +18,7 @@ def test_every_invalid_field_is_rejected_with_its_own_path():
     spec = {"daysOfWeek": ["Monday"], "hoursOfDay": ["24"], "windows": [{"from": "9", "to": "10:00"}]}
     decision = review(spec)
     assert not decision.allowed
-    fields = [cause.field for cause in decision.causes]
+    fields = [cause.path for cause in decision.causes]
     assert fields == ["spec.daysOfWeek[0]", "spec.hoursOfDay[0]", "spec.windows[0].from"]
 
 

@@ -66,6 +66,13 @@ rules:
       - patch
       - watch
   - apiGroups:
+      - spotschedules.5spot.finos.org
+    resources:
+      - timebasedspotschedules/status
+      - prometheusspotschedules/status
+    verbs:
+      - patch
+  - apiGroups:
       - '5spot.finos.org'
     resources:
       - scheduledmachines/status

@@ -6599,7 +6599,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 lastTransitionTime:
-                  description: 'When `active` last changed.'
+                  description: 'When `active` last changed. Unset if it has never been true.'
                   format: date-time
                   maxLength: 64
                   type: string
@@ -6613,7 +6613,7 @@ spec:
                   maxLength: 64
                   type: string
                 value:
-                  description: 'The query''s value when this status was written. A new value alone is only written every five minutes.'
+                  description: 'The query''s value when this status was written. It is not updated for every query.'
                   maxLength: 32
                   type: string
               type: object
@@ -6986,7 +6986,7 @@ spec:
                       items:
                         properties:
                           from:
-                            description: 'First day, for example `"2026-12-24"`.'
+                            description: 'First day, for example `"2026-12-24"`, or `"12-24"` for every year.'
                             maxLength: 16
                             type: string
                           reason:
@@ -6994,7 +6994,7 @@ spec:
                             maxLength: 256
                             type: string
                           to:
-                            description: 'Last day (inclusive). Defaults to `from`.'
+                            description: 'Last day (inclusive), in the same format. Defaults to `from`. A yearly range can cross the new year.'
                             maxLength: 16
                             type: string
                         required:
@@ -7785,7 +7785,7 @@ spec:
                       items:
                         properties:
                           from:
-                            description: 'First day, for example `"2026-12-24"`.'
+                            description: 'First day, for example `"2026-12-24"`, or `"12-24"` for every year.'
                             maxLength: 16
                             type: string
                           reason:
@@ -7793,7 +7793,7 @@ spec:
                             maxLength: 256
                             type: string
                           to:
-                            description: 'Last day (inclusive). Defaults to `from`.'
+                            description: 'Last day (inclusive), in the same format. Defaults to `from`. A yearly range can cross the new year.'
                             maxLength: 16
                             type: string
                         required:
@@ -8317,15 +8317,6 @@ spec:
             spec:
               description: 'The time windows.'
               properties:
-                apiVersion:
-                  description: 'API group and version of the schedule provider. The group must be `spotschedules.5spot.finos.org`.'
-                  maxLength: 253
-                  minLength: 1
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'
-                      messageExpression: '''"'' + self + ''" is not the apiVersion of a schedule provider: use the group spotschedules.5spot.finos.org, as in spotschedules.5spot.finos.org/v1alpha1'''
-                      rule: 'self.matches(''^spotschedules[.]5spot[.]finos[.]org/[A-Za-z0-9][-A-Za-z0-9.]*$'')'
                 daysOfWeek:
                   description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                   items:
@@ -8343,7 +8334,7 @@ spec:
                   items:
                     properties:
                       from:
-                        description: 'First day, for example `"2026-12-24"`.'
+                        description: 'First day, for example `"2026-12-24"`, or `"12-24"` for every year.'
                         maxLength: 16
                         type: string
                       reason:
@@ -8351,7 +8342,7 @@ spec:
                         maxLength: 256
                         type: string
                       to:
-                        description: 'Last day (inclusive). Defaults to `from`.'
+                        description: 'Last day (inclusive), in the same format. Defaults to `from`. A yearly range can cross the new year.'
                         maxLength: 16
                         type: string
                     required:
@@ -8368,24 +8359,6 @@ spec:
                   maxItems: 256
                   type: array
                   x-kubernetes-list-type: atomic
-                kind:
-                  description: 'Kind of the schedule provider, for example `TimeBasedSpotSchedule`.'
-                  maxLength: 63
-                  minLength: 1
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not a kind: use letters and digits, with an upper-case letter first'
-                      messageExpression: '''"'' + self + ''" is not a kind: use letters and digits, with an upper-case letter first'''
-                      rule: 'self.matches(''^[A-Z][A-Za-z0-9]*$'')'
-                name:
-                  description: 'Name of the schedule provider, in the namespace of the ScheduledMachine.'
-                  maxLength: 253
-                  minLength: 1
-                  type: string
-                  x-kubernetes-validations:
-                    - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
-                      messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
-                      rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
                 timezone:
                   default: UTC
                   description: 'Time zone of the schedule, for example `Europe/Berlin`.'
@@ -8419,13 +8392,6 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
               type: object
-              x-kubernetes-validations:
-                - message: 'a reference to a schedule provider is incomplete: set all of apiVersion, kind and name'
-                  reason: FieldValueRequired
-                  rule: 'has(self.apiVersion) == has(self.kind) && has(self.kind) == has(self.name)'
-                - message: 'daysOfWeek, hoursOfDay, windows and exceptions cannot be combined with a schedule provider: remove them, or remove apiVersion, kind and name'
-                  reason: FieldValueForbidden
-                  rule: '!has(self.kind) || (!has(self.daysOfWeek) || size(self.daysOfWeek) == 0) && (!has(self.hoursOfDay) || size(self.hoursOfDay) == 0) && (!has(self.windows) || size(self.windows) == 0) && (!has(self.exceptions) || size(self.exceptions) == 0)'
             status:
               default:
                 observedGeneration: -1
@@ -8477,7 +8443,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 lastTransitionTime:
-                  description: 'When `active` last changed.'
+                  description: 'When `active` last changed. Unset if it has never been true.'
                   format: date-time
                   maxLength: 64
                   type: string

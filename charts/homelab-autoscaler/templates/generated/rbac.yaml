@@ -183,6 +183,8 @@ rules:
       - nodereclaims.infra.homecluster.dev
       - nodes.infra.homecluster.dev
       - scheduledmachines.5spot.finos.org
+      - timebasedspotschedules.spotschedules.5spot.finos.org
+      - prometheusspotschedules.spotschedules.5spot.finos.org
     resources:
       - customresourcedefinitions
     verbs:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from harness.faults.injector import NameNormalizer
     from harness.record import RunRecord
 
-_COMPARED_KINDS = ("slot", "claim", "reclaim", "group", "schedule", "node", "job")
+_COMPARED_KINDS = ("slot", "claim", "reclaim", "group", "schedule", "provider", "node", "job")
 """Kinds that are compared. Pods follow from their Jobs, and extra Leases and Events are harmless."""
 
 _IGNORED_PATHS = tuple(
@@ -39,6 +39,7 @@ _IGNORED_PATHS = tuple(
         # These depend on durations. The energy fault tests check them separately.
         r"(slot|claim) .*status\.(lastClaim\.)?energy.*",
         r"group .*status\.managerAway.*",
+        r"provider .*status\.value",
         # No agent pod runs here. Whether that has been reported yet depends on the duration of the run.
         r"slot .*status\.conditions\.AgentNotReady.*",
         # Written by the kubelet.

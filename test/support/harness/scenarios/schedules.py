@@ -226,7 +226,12 @@ def time_based_provider_opens_and_closes(pool: PoolClient, machine: str) -> None
 
 def prometheus_provider_crosses_threshold(pool: PoolClient, machine: str) -> None:
     """The value of a PrometheusSpotSchedule passes its threshold, and the minimum on time delays the shutdown."""
-    spec = {"query": "time()", "activeWhen": "Below", "threshold": f"{pool.now().timestamp() + 90:.0f}"}
+    spec = {
+        "query": "time()",
+        "interval": "2m",
+        "activeWhen": "Below",
+        "threshold": f"{pool.now().timestamp() + 90:.0f}",
+    }
     reference = create_provider(pool.client, pool.namespace, PrometheusSpotSchedule, minOnTime="8m", **spec)
     ScheduleClient(pool).define(machine, reference, **_NO_GRACE)
     _wait_until_active(pool)
