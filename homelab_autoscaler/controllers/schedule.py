@@ -48,7 +48,6 @@ from homelab_autoscaler.schedule.backend.slot import SlotBackend
 from homelab_autoscaler.schedule.grace import drain_timeout
 from homelab_autoscaler.schedule.resolver import (
     RETRIED_REASONS,
-    RETRY_INTERVAL,
     ScheduleProviderResolver,
     spot_schedule_status,
 )
@@ -162,7 +161,7 @@ class ScheduledMachineReconciler:
             )
             return Result()
         self._update_status(snapshot, outcome)
-        return _requeue_result(snapshot, outcome)
+        return _requeue_result(snapshot, outcome, self._deps.after_retry_interval(now))
 
     def _take_snapshot(self, machine: ScheduledMachine, backend: ScheduleBackend, now: datetime) -> ScheduleSnapshot:
         """Observe the machine, and evaluate its schedule with the current answer of its schedule provider."""
@@ -281,7 +280,7 @@ def _is_abandoned(scheduled_machine: ScheduledMachine) -> bool:
     return scheduled_machine.metadata.annotations.get(ANNOTATION_ABANDON) == scheduled_machine.uid
 
 
-def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult) -> Result:
+def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult, retry_at: datetime) -> Result:
     """Requeue for the next time-based change. Watch events cover all other changes."""
     schedule, now = snapshot.schedule, snapshot.now
     # The times at which the schedule must be evaluated again, and at which a skipped window ends.
@@ -289,7 +288,7 @@ def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult) -> Resul
     if schedule.is_open and schedule.change is not None:
         candidates.append(schedule.change.at - _CLOSING_NOTICE)
     if snapshot.answer is not None and snapshot.answer.reason in RETRIED_REASONS:
-        candidates.append(now + RETRY_INTERVAL)
+        candidates.append(retry_at)
     requeue_times = [at for at in candidates if at is not None and at > now]
     if outcome.requeue_at is not None:
         requeue_times.append(outcome.requeue_at)
@@ -305,7 +304,14 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     def enqueue(request: Request) -> None:
         controller.enqueue(request)
 
-    resolver = ScheduleProviderResolver(deps.client, deps.cache, deps.clock, deps.options.schedule_namespace, enqueue)
+    resolver = ScheduleProviderResolver(
+        deps.client,
+        deps.cache,
+        deps.clock,
+        namespace=deps.options.schedule_namespace,
+        retry_seconds=deps.settings.retry_interval,
+        enqueue=enqueue,
+    )
     reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps), resolver)
     mappers, namespace = deps.mappers, deps.options.namespace
     controller = (

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import threading
 from dataclasses import dataclass
-from datetime import timedelta
 from functools import cache, partial
 from typing import TYPE_CHECKING, ClassVar, Final, cast
 
@@ -36,9 +35,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache import Cache, DynamicWatch
     from homelab_autoscaler.schedule.backend.base import ObservedMachine
 
-RETRY_INTERVAL: Final = timedelta(seconds=10)
-"""How often to look for a missing CRD and to restart a failed watch. No watch event reports that they work again."""
 RETRIED_REASONS: Final = frozenset({MachineReason.PROVIDER_CRD_NOT_INSTALLED, MachineReason.PROVIDER_UNREADABLE})
+"""The problems whose end causes no watch event, so that the caller must try again."""
 _SYNC_SECONDS: Final = 5.0
 """How long reconciles wait for a new watch, so that they do not act on a stored answer that is about to change."""
 _MAX_QUOTED_LENGTH: Final = 256
@@ -157,16 +155,25 @@ class ScheduleProviderResolver:
 
     Args:
         namespace: The namespace to watch, or None for all.
+        retry_seconds: The minimum time between two attempts to start the same watch.
         enqueue: Requests a reconcile of a ScheduledMachine whose schedule provider may have changed.
     """
 
     def __init__(
-        self, client: Client, cache: Cache, clock: Clock, namespace: str | None, enqueue: Callable[[Request], None]
+        self,
+        client: Client,
+        cache: Cache,
+        clock: Clock,
+        *,
+        namespace: str | None,
+        retry_seconds: float,
+        enqueue: Callable[[Request], None],
     ) -> None:
         self._discovery = KindDiscovery(client, clock)
         self._cache = cache
         self._clock = clock
         self._namespace = namespace
+        self._retry_seconds = retry_seconds
         self._enqueue = enqueue
         self._lock = threading.Lock()
         self._watches: dict[ResourceInfo, _KindWatch] = {}
@@ -219,7 +226,7 @@ class ScheduleProviderResolver:
                 self._stop_unused_watches()
             entry, now = self._watches.get(resource), self._clock.monotonic()
             # A watch that fails after a long time is replaced at once, so that a routine relist causes no condition.
-            if entry is None or (entry.watch.error and now - entry.started_at >= RETRY_INTERVAL.total_seconds()):
+            if entry is None or (entry.watch.error and now - entry.started_at >= self._retry_seconds):
                 on_change = partial(self._notify, resource)
                 watch = self._cache.start_watch(_model_for(resource), self._namespace, on_change)
                 entry = self._watches[resource] = _KindWatch(watch, now)

@@ -6,6 +6,7 @@ import json
 from datetime import UTC, datetime, time, timedelta
 
 import pytest
+from harness.schedule_provider import REFERENCE
 
 from homelab_autoscaler.cli.yaml_files import as_yaml
 
@@ -100,6 +101,30 @@ def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
     ]
     assert lines[3].startswith('  spec.schedule.hoursOfDay[0]: "9-24" is not an hour or a range of hours')
     assert len(lines) == 4
+
+
+@pytest.mark.exhaustive
+def test_schedule_with_a_provider_shows_its_answer_and_extends_from_now(bare_sandbox):
+    lab = bare_sandbox
+    lab.declare_pool(machines=1)
+    lab.apply(scheduled_machine("office", "rack-1", **REFERENCE))
+    assert 'has not read TideSchedule "harbor" yet' in lab.cli("schedule", "office").stdout
+    answer = {"resolved": False, "active": True, "reason": "ProviderNotFound", "message": "it does not exist"}
+    status = json.dumps({"status": {"spotSchedule": answer}})
+    lab.kubectl("patch", "sm", "office", "--subresource=status", "--type=merge", "-p", status)
+
+    shown = lab.cli("schedule", "office")
+    assert 'Now: open. Schedule provider: TideSchedule "harbor" is unresolved' in shown.stdout
+    assert "it does not exist" in shown.stderr
+    for flags, fix in ((["--skip"], "kubectl annotate"), (["--at", "2030-01-01"], "Omit --at")):
+        assert fix in lab.cli("schedule", "office", *flags, check=False).stderr
+    assert override_annotation(lab, "office") is None
+
+    earliest = datetime.now(UTC) + timedelta(hours=1)
+    lab.cli("schedule", "office", "--extend", "2h")
+    until, _, state = override_annotation(lab, "office").partition("/")
+    assert state == "on"
+    assert earliest < datetime.fromisoformat(until) < datetime.now(UTC) + timedelta(hours=3)
 
 
 @pytest.mark.exhaustive

@@ -8,6 +8,7 @@ from capi.cluster import CapiCluster
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 from harness.schedule_provider import NOT_READY, REFERENCE, REPLACE_INLINE, ThirdPartyProvider
 from virtual.cluster import NAMESPACE
+from virtual.metrics import MetricsProbe
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import format_time
@@ -100,12 +101,13 @@ def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, 
         (lambda: running.install("Cluster"), "ProviderCRDNotInstalled"),
     ):
         step()
-        cluster.run(15)
+        cluster.run(16)
         assert reason(cluster) == expected
         cluster.restart()
         cluster.run(1)
         assert (reason(cluster), condition(cluster, "Ready").status) == (expected, "False")
         assert expected in cluster.reasons("hours")
+    assert MetricsProbe(cluster)["schedule_provider_unresolved"] == {"lab/hours": 1}
     assert "cluster-scoped" in cluster.scheduled_machine().status.spot_schedule.message
     assert_stays_on(cluster)
 
@@ -113,7 +115,8 @@ def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, 
     cluster.run(1)
     running.install()
     running.report(active=True)
-    cluster.until("resolved", lambda: reason(cluster) == "Resolved", within=30)
+    cluster.until("resolved", lambda: reason(cluster) == "Resolved", within=40)
+    assert MetricsProbe(cluster)["schedule_provider_unresolved"] == {}
     fail_watch()
     cluster.run(1)
     assert reason(cluster) == "ProviderUnreadable"

@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 import yaml
 from harness.pool import PoolClient
+from harness.schedule_provider import PLURAL, REFERENCE, ThirdPartyProvider
 from harness.shipped_schedules import PROVIDER, create_provider
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT
 
@@ -50,7 +51,8 @@ def unused_permissions(decisions):
         for verb in permission.verbs:
             for name in permission.names or ("",):
                 used = any(
-                    (decision.verb, decision.group, decision.resource) == (verb, permission.group, permission.resource)
+                    (decision.verb, decision.group) == (verb, permission.group)
+                    and permission.resource in ("*", decision.resource)
                     and name in ("", decision.name)
                     and (
                         permission.scope is PermissionScope.CLUSTER
@@ -107,8 +109,13 @@ def deny_pod_creation(installed):
 
 
 def exercise_schedule(installed, pool):
-    """Create a schedule for a slot that does not exist."""
-    spec = {"slotRef": {"name": "nowhere"}, "schedule": {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}}
+    """Create a schedule with a third-party schedule provider, for a slot that does not exist."""
+    provider = ThirdPartyProvider(installed.client, POOLS_NAMESPACE)
+    provider.install()
+    provider.report(active=True)
+    # Reject the streaming list, as older servers do, so that `list` is used too.
+    installed.add_fault(Fault(kind="error", code=422, verb="watch", resource=PLURAL, count=1))
+    spec = {"slotRef": {"name": "nowhere"}, "schedule": REFERENCE}
     installed.client.create_json(ScheduledMachine, {"metadata": {"name": "always"}, "spec": spec}, POOLS_NAMESPACE)
 
     def phase():

@@ -11,6 +11,7 @@ from homelab_api.core import CoreNode, Lease, Pod
 from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.core.apps import Deployment
 from homelab_api.crd import definitions
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
 from homelab_api.v2alpha1.node import SlotStatus
 from homelab_autoscaler.cli.commands.doctor import run_checks
@@ -155,6 +156,15 @@ def test_meter_passes_only_if_it_was_verified_with_the_current_settings(healthy)
         return [entry.status for entry in results if entry.check is DoctorCheck.POWER_METERS]
 
     assert (outcome(None), outcome(metered(9)), outcome(metered(8))) == ([WARN], [WARN], [PASS])
+
+
+def test_unresolved_schedule_provider_fails(healthy):
+    answer = {"resolved": False, "reason": "ProviderNotFound", "message": "it does not exist"}
+    body = {"metadata": {"name": "hours"}, "spec": {"schedule": {}}, "status": {"spotSchedule": answer}}
+    state = replace(healthy, schedules=[ScheduledMachine.from_json(body)])
+    (finding,) = findings(state, DoctorCheck.SCHEDULE_PROVIDERS)
+    assert (finding.status, finding.subject) == (CheckOutcome.FAIL, "sm/hours")
+    assert finding.message == "ProviderNotFound: it does not exist"
 
 
 def test_nothing_passes_if_nothing_could_be_read():

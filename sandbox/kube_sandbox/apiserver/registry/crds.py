@@ -152,6 +152,9 @@ class CrdController:
         for collection, owner in list(self._crd_by_collection.items()):
             if owner == name:
                 del self._crd_by_collection[collection]
+                # kube-apiserver ends the watches of a custom resource when its CRD is changed or deleted.
+                for watcher in self._state.store.collection(collection).watchers:
+                    watcher.close()
 
     def _register(self, body: JsonObject) -> None:
         name, spec = body["metadata"]["name"], body["spec"]
