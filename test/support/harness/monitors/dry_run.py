@@ -60,7 +60,7 @@ class DryRunPredictsRealRun(Monitor):
             for slot, action in _actions(entry, state):
                 self._actions[slot].append((entry.at, action))
             self._draining.update(item for item in recent if _is_draining(node_of(item.slot, state)))
-        if _times_out(entry) or (_changes_input(entry) and not by_operator):
+        if _times_out(entry) or _stores_new_answer(entry) or (_changes_input(entry) and not by_operator):
             for item in recent:
                 self._disturbed_after.setdefault(item, entry.at - item.at)
         return iter(())
@@ -108,6 +108,12 @@ def _changes_input(entry: ObjectChange) -> bool:
         return entry.kind in _INPUT_KINDS
     # Kubernetes adds a taint after each cordon. That must not end the comparison.
     before, after = ((conditions(node or {}).get("Ready"), annotations(node)) for node in (entry.before, entry.after))
+    return before != after
+
+
+def _stores_new_answer(entry: ObjectChange) -> bool:
+    """Return whether a schedule provider has changed. The record has only the operator's copy of its answer."""
+    before, after = (((body or {}).get("status") or {}).get("spotSchedule") for body in (entry.before, entry.after))
     return before != after
 
 
