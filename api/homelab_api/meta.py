@@ -26,6 +26,8 @@ from homelab_api.schema import Bounds, CelRule, ListType, OneOf
 
 # Raw JSON, before a model has validated it.
 JsonObject: TypeAlias = dict[str, Any]
+UnreadableField: TypeAlias = tuple[str, str | None]
+"""The path and value of a field that cannot be parsed. The value is None if a required field is missing."""
 
 _SECONDS_PER_UNIT = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
 _DURATION_PART = re.compile(r"([0-9]++(?:\.[0-9]++)?|\.[0-9]++)(ns|us|µs|ms|h|m|s)")
@@ -189,7 +191,7 @@ class ObjectMeta(KubeModel):
     annotations: dict[str, str] = Field(default_factory=dict)
     finalizers: list[str] = Field(default_factory=list)
     owner_references: list[OwnerReference] = Field(default_factory=list)
-    unreadable_field: tuple[str, str] | None = Field(default=None, exclude=True)
+    unreadable_field: UnreadableField | None = Field(default=None, exclude=True)
     """The path and value of the first field that could not be read completely. The reader sets it. It is not stored."""
 
     def controller_owner(self) -> OwnerReference | None:
@@ -239,9 +241,14 @@ class ResourceInfo:
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
 
-def describe_unreadable(field: tuple[str, str] | None) -> str:
+def describe_unreadable(field: UnreadableField | None) -> str:
     """Return the message for the path and value of a field that could not be read, or "" for None."""
-    return "" if field is None else f'{field[0]}: this operator version does not support "{field[1]}"'
+    if field is None:
+        return ""
+    path, value = field
+    if value is None:
+        return f"{path}: this required field is missing"
+    return f'{path}: this operator version does not support "{value}"'
 
 
 class KubeObject(KubeModel):

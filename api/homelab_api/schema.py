@@ -110,6 +110,11 @@ class ExplicitDefault:
     """Emits the default even if it is a zero value, so that a printer column can show it."""
 
 
+# The CRD accepts every status that homecluster-dev/homelab-autoscaler may have stored, because the API server would
+# otherwise reject each later status update. Readers drop the values that they do not know.
+ANY_STRING: Final = SchemaFrom(str)
+
+
 def immutable(field: str, fix: str) -> CelRule:
     """Return a rule that forbids changing the field.
 

@@ -35,7 +35,7 @@ class ObstacleKind(StrEnum):
     SHARED_DEVICE = "shared-device"
     GROUP_CONFLICT = "group-conflict"
     NEWER_SCHEMA = "too-new"
-    """The slot uses a setting or driver that only a newer version of the operator knows."""
+    """The slot cannot be parsed, for example because it uses a driver of a newer version of the operator."""
     EXHAUSTED = "exhausted"
     CORDONED = "cordoned"
     ON = "on"
@@ -108,7 +108,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if inputs.lost_device:
         yield Obstacle(ObstacleKind.SHARED_DEVICE, f"its {inputs.lost_device.problem}")
     if slot.spec.unsupported_reason:
-        yield Obstacle(ObstacleKind.NEWER_SCHEMA, f"it needs a newer operator version ({slot.spec.unsupported_reason})")
+        yield Obstacle(ObstacleKind.NEWER_SCHEMA, f"its spec cannot be read ({slot.spec.unsupported_reason})")
     if is_exhausted(slot.status.last_claim, now, settings):
         yield Obstacle(ObstacleKind.EXHAUSTED, "too many of its boots failed in a row")
     yield from _power_obstacles(inputs)

@@ -131,6 +131,7 @@ class ClaimRequest:
         annotations: Additional annotations for the claim.
         handover_from: None for an ordinary claim. For a successor, the UID of the active claim that it replaces,
             or "" if there is none.
+        delta: How many machines Cluster Autoscaler requests in the same call.
     """
 
     source: ClaimSource
@@ -139,6 +140,7 @@ class ClaimRequest:
     expires_at: datetime | None = None
     annotations: Mapping[str, str] | None = None
     handover_from: str | None = None
+    delta: int | None = None
 
     def succeeding(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
         """Return this request as a handover, if one of the slot's claims is released and allows that."""
@@ -164,7 +166,8 @@ class ClaimFactory:
         boot_window = self._settings.boot_window(request.max_node_provision_time, slot.spec.startup_timeout)
         spec = NodeClaimSpec(
             slot_ref=ClaimSlotRef(name=slot.name),
-            request=NodeClaimRequest(call=request.source.call, group=slot.group),
+            request=NodeClaimRequest(call=request.source.call, group=slot.group, delta=request.delta),
+            requested_by=request.source.requested_by,
             requested_at=now,
             deadline_at=None if request.source.never_powers_on else now + timedelta(seconds=boot_window),
             max_node_provision_time=request.max_node_provision_time,

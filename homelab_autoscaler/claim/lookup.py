@@ -1,6 +1,6 @@
 """Find the claims of a slot without using the cache, and find the slot that an object refers to.
 
-A claim belongs to a slot only through `spec.slotRef.name`. Selecting by that field keeps the cost of a read independent
+A claim belongs to a slot through `spec.slotRef.name`. Selecting by that field keeps the cost of a read independent
 of the number of slots. Field selectors on custom resources need Kubernetes 1.31, so older servers are asked for the
 full list.
 """

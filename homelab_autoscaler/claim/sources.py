@@ -17,6 +17,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Call
 
 if TYPE_CHECKING:
@@ -30,6 +31,7 @@ class ClaimSource:
     Attributes:
         call: The source's name in the API, stored in `spec.request.call` of its claims.
         description: The requester as shown to users, as in "requested by a schedule".
+        requested_by: The `spec.requestedBy` of its claims, if any.
         machine_already_running: Its claims take over a running machine instead of powering it on.
         never_powers_on: Its claims wait for a machine that is off, without a deadline, instead of powering it on.
         protects_from_scale_down: Cluster Autoscaler must not remove the node while the claim is active.
@@ -45,6 +47,7 @@ class ClaimSource:
 
     call: Call
     description: str
+    requested_by: str | None = None
     machine_already_running: bool = False
     never_powers_on: bool = False
     protects_from_scale_down: bool = False
@@ -59,6 +62,7 @@ class ClaimSource:
 AUTOSCALER: Final = ClaimSource(
     call=Call.INCREASE_SIZE,
     description="Cluster Autoscaler",
+    requested_by="cluster-autoscaler",
     cancelled_first=True,
     restored_after_power_cycle_test=True,
 )
@@ -112,3 +116,11 @@ SOURCES: Final = {
 def source_of(claim: NodeClaim) -> ClaimSource:
     """Return the source that created the claim."""
     return SOURCES[claim.spec.request.call]
+
+
+def describe_requester(claim: NodeClaim) -> str:
+    """Return who requested the machine, as in "requested by a schedule". A user's `requestedBy` is not verified."""
+    source, name = source_of(claim), claim.spec.requested_by
+    if name and name != AUTOSCALER.requested_by and source in {AUTOSCALER, MANUAL}:
+        return f"{MANUAL.description} ({sanitize_message(name)})"
+    return source.description

@@ -6,7 +6,7 @@ Commands use `open_cluster`. `connected` is a shortcut for code that needs only 
 
 from __future__ import annotations
 
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
@@ -17,7 +17,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
-from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
 from homelab_autoscaler.runtime import (
     ApiError,
@@ -228,9 +228,27 @@ def open_cluster(
             flags=_cluster_flags(kubeconfig, context),
         )
     except ApiError as error:
+        if not _is_temporary(error):
+            _warn_about_upstream_crds(client, namespace)
         raise CommandError(describe_api_error(config, error)) from error
+    else:
+        _warn_about_upstream_crds(client, namespace)
     finally:
         client.close()
+
+
+def _warn_about_upstream_crds(client: Client, namespace: str | None) -> None:
+    """Warn if the cluster serves claims but no NodeReclaims, as it does with the CRDs of homelab-autoscaler 0.2."""
+    with suppress(ApiError):  # The user may lack the permissions, which the command itself may not need.
+        try:
+            client.list(NodeReclaim, namespace)
+        except KindNotServedError:
+            client.list(NodeClaim, namespace)
+            warn(
+                f"the CRD {NodeReclaim.resource.group_resource} is missing, so this operator cannot run. The installed "
+                f"CRDs are probably those of homelab-autoscaler 0.2. {APPLY_CRDS_HINT} See "
+                "docs/guides/migrate-from-homelab-autoscaler.md."
+            )
 
 
 @contextmanager

@@ -27,6 +27,7 @@ class DoctorCheck(StrEnum):
     CERTIFICATES = "Certificates"
     CLOCKS = "Clocks"
     POOLS = "Pools"
+    OBJECTS = "Objects"
     NODE_NAMES = "NodeNames"
     UNMANAGED_NODES = "UnmanagedNodes"
     JOB_PLACEMENT = "JobPlacement"

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import Severity, sanitize_message
+from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, PowerState, SlotCondition
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
@@ -34,6 +35,18 @@ def check_pools(state: DoctorState) -> Iterator[Finding]:
             f"There are no machines {where}.",
             fix="Run `homelab-autoscaler init` to add machines. To check other namespaces, use -A.",
         )
+
+
+def check_objects(state: DoctorState) -> Iterator[Finding]:
+    """Report the objects that cannot be parsed, even if the operator is not running or their events have expired."""
+    for obj in (*state.groups, *state.slots, *state.claims, *state.reclaims, *state.schedules):
+        if obj.unreadable_reason:
+            edit = f"kubectl edit {obj.resource.group_resource} {obj.name} -n {obj.namespace}"
+            yield DoctorCheck.OBJECTS.failed(
+                sanitize_message(f"It cannot be read completely: {obj.unreadable_reason}."),
+                f"{obj.resource.kind.lower()}/{state.name_of(obj)}",
+                fix=f"{UNREADABLE_FIX}. Run `{edit}`.",
+            )
 
 
 def check_node_names(state: DoctorState) -> Iterator[Finding]:

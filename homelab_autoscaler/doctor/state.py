@@ -18,7 +18,7 @@ from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
@@ -131,6 +131,8 @@ class DoctorState:
     groups: tuple[Group, ...] = ()
     slots: tuple[Node, ...] = ()
     claims: tuple[NodeClaim, ...] = ()
+    reclaims: tuple[NodeReclaim, ...] = ()
+    schedules: tuple[ScheduledMachine, ...] = ()
     nodes: tuple[CoreNode, ...] = ()
     at: datetime = _MIN_TIME
     local_clock_skew: float = 0.0
@@ -169,6 +171,8 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         groups=list_in_pools(client, Group, target),
         slots=list_in_pools(client, Node, target),
         claims=list_in_pools(client, NodeClaim, target),
+        reclaims=_read_if_permitted(lambda: list_in_pools(client, NodeReclaim, target)) or (),
+        schedules=_read_if_permitted(lambda: list_in_pools(client, ScheduledMachine, target)) or (),
         nodes=nodes,
         local_clock_skew=local_clock_skew,
         crds=None if crds is None else {crd.name: crd for crd in crds},

@@ -71,7 +71,7 @@ def reclaimed(inputs: GuardInput) -> Blocked | None:
 
 
 def invalid_slot(inputs: GuardInput) -> Blocked | None:
-    """Do nothing if a spec is from a newer version, the slot names two pools, or the slot may not use its Node."""
+    """Do nothing if a spec cannot be parsed, the slot names two pools, or the slot may not use its Node."""
     snapshot = inputs.snapshot
     name_violation = inputs.operator.protection.name_violation(snapshot.node_name)
     message = snapshot.unsupported_spec or snapshot.slot.group_conflict or snapshot.namespace_conflict or name_violation
@@ -155,12 +155,12 @@ def claim_expired(inputs: GuardInput) -> Blocked | None:
 
 
 def never_powers_on(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine for a claim that only keeps it on after a manual power-on."""
+    """Do not start a machine for a claim that only keeps it on, for example after a manual power-on."""
     claim = inputs.snapshot.owning_claim
     if claim is None or not source_of(claim).never_powers_on:
         return None
     message = (
-        f"claim {claim.name} only keeps the machine on after a manual power-on. Power the machine on manually, or run "
+        f"claim {claim.name} only keeps the machine on while it is running. Power the machine on manually, or run "
         f"`homelab-autoscaler unclaim {claim.slot_name}`"
     )
     return Blocked(KEPT_ON, message, effect=Effect.CANCEL)

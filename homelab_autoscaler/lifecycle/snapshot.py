@@ -129,14 +129,17 @@ class SlotSnapshot:
             return self.slot.spec.unsupported_reason
         if self.node is not None and self.node.unreadable_reason:
             return f"Kubernetes Node {self.node.name}, {self.node.unreadable_reason}"
+        obj = self.unreadable_requester
+        return f"{obj.resource.kind} {obj.name}, {obj.spec.unsupported_reason}" if obj else ""
+
+    @property
+    def unreadable_requester(self) -> NodeClaim | ScheduledMachine | None:
+        """An active claim or enabled schedule of the slot that cannot be parsed, or None."""
         requesters: list[NodeClaim | ScheduledMachine] = [
             *(claim for claim in self.claims if claim.active),
             *(obj for obj in self.schedules if obj.spec.is_enabled and not obj.spec.kill_switch),
         ]
-        for obj in requesters:
-            if obj.spec.unsupported_reason and not obj.deleting:
-                return f"{obj.resource.kind} {obj.name}, {obj.spec.unsupported_reason}"
-        return ""
+        return next((obj for obj in requesters if obj.spec.unsupported_reason and not obj.deleting), None)
 
     @cached_property
     def freeze(self) -> ActiveFreeze | None:
@@ -144,8 +147,9 @@ class SlotSnapshot:
         return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
 
     def must_postpone_release(self, claim: NodeClaim) -> bool:
-        """Return whether a freeze forbids the claim's shutdown. The reason to release it may be gone afterwards."""
-        return self.freeze is not None and claim.wants_machine and claim.committed
+        """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""
+        is_frozen = self.freeze is not None and claim.committed
+        return claim.wants_machine and (is_frozen or bool(claim.spec.unsupported_reason))
 
     # The Node and its kubelet
 
@@ -208,7 +212,7 @@ class SlotSnapshot:
     def may_be_running(self) -> bool:
         """Whether the kubelet runs, a shutdown is pending, or the Node exists and is not confirmed off."""
         if self.slot.spec.unsupported_reason:
-            return True  # The spec needs a newer operator version, so assume that the machine is on.
+            return True  # The spec cannot be parsed, so assume that the machine is on.
         inputs = self.decision_input()
         return inputs.counts_as_on or (self.node is not None and not inputs.off_confirmed)
 

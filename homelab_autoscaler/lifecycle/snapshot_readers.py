@@ -42,7 +42,7 @@ INDEX_GROUP: Final = "group"
 
 
 def slot_of_claim(claim: NodeClaim) -> Iterable[str]:
-    """Return a claim's `INDEX_SLOT` key. It comes from `spec.slotRef` only, never from labels."""
+    """Return a claim's `INDEX_SLOT` key."""
     return (f"{claim.namespace}/{claim.slot_name}",)
 
 

@@ -130,8 +130,8 @@ class Scaler:
                     log.info("nothing to delete", group=view.id, node=str(ref), reason=target.reason)
                     if target.warning:
                         warn(target.warning)
-                elif _is_awaited_by_user(view, target.claim):
-                    warn(f"machine {target.claim.slot_name} is kept, because a user has claimed it without an end")
+                elif reason := _reason_to_keep(view, target.claim):
+                    warn(f"machine {target.claim.slot_name} is kept, because {reason}")
                 else:
                     claims_by_uid[target.claim.uid] = target.claim
             claims = list(claims_by_uid.values())
@@ -168,7 +168,7 @@ class Scaler:
             view = self._read_group(group_id)
             requested = [instance.claim for instance in view.instances if instance.claim.wants_machine]
             unregistered = [claim for claim in requested if not self._pool.has_registered_node(claim)]
-            unregistered = [claim for claim in unregistered if not _is_awaited_by_user(view, claim)]
+            unregistered = [claim for claim in unregistered if _reason_to_keep(view, claim) is None]
             autoscaler_claims = [claim for claim in unregistered if source_of(claim).cancelled_first]
             _reject_in_dry_run(view, "release", (claim.slot_name for claim in (autoscaler_claims or unregistered)))
             try:
@@ -208,7 +208,7 @@ class Scaler:
             read_at: The monotonic time at which `view` was read. If that is too long ago, each slot is read again.
             new_claims: Receives the claims. If this method raises, the caller must roll them back.
         """
-        request = ClaimRequest(AUTOSCALER, max_node_provision_time=self._provision_time(view.group))
+        request = ClaimRequest(AUTOSCALER, max_node_provision_time=self._provision_time(view.group), delta=delta)
         candidates = list(view.free)
         rejections: list[str] = []
         while len(new_claims) < delta:
@@ -379,9 +379,13 @@ def _not_enough_slots_error(view: GroupView, delta: int, free: int, rejections: 
     return CallError(ErrorCode.FAILED_PRECONDITION, message)
 
 
-def _is_awaited_by_user(view: GroupView, claim: NodeClaim) -> bool:
-    """Return whether the claim is starting a machine for a manual request, which deleting the claim would end."""
-    return claim.is_starting_up and any(carries_request(slot, claim) for slot in view.slots)
+def _reason_to_keep(view: GroupView, claim: NodeClaim) -> str | None:
+    """Return why Cluster Autoscaler must not release the claim, or None if it may."""
+    if claim.wants_machine and claim.spec.unsupported_reason:
+        return f"its claim {claim.name} cannot be read ({claim.spec.unsupported_reason})"
+    if claim.is_starting_up and any(carries_request(slot, claim) for slot in view.slots):
+        return "a user has claimed it without an end"  # Deleting the claim would end the manual request.
+    return None
 
 
 def _creation_order(claim: NodeClaim) -> tuple[str, str]:

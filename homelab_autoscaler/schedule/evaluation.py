@@ -79,13 +79,13 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
     """Validate and evaluate the schedule at `now`. The cost grows with the size of the schedule."""
     spec = machine.spec
     if spec.unreadable_field:
-        # A newer version of the operator accepted a value that this version does not know.
+        # The object was stored under another CRD, for example that of a newer version of the operator.
         field, value = spec.unreadable_field
         unsupported = FieldError(
             field,
-            value,
-            problem="is not supported by this operator version",
-            fix="upgrade the operator, or change the value",
+            value or "",
+            problem="is not allowed" if value is None else "is not supported by this operator version",
+            fix="set this required field" if value is None else "upgrade the operator, or change the value",
             blocks=Blocks.SCHEDULE,
         )
         return ScheduleState(spec.is_enabled, spec.kill_switch, errors=(unsupported,))

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
+from homelab_api.partial import UNREADABLE_FIX
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
@@ -122,9 +123,7 @@ def find_active_freeze(group: Group | None, now: datetime, *, dry_run: bool = Fa
         fix = "To leave dry-run mode, set the Helm value dryRun=false, or remove the flag --dry-run"
         return ActiveFreeze(FreezeCause.DRY_RUN, "the operator is in dry-run mode", fix=fix)
     if group is not None and group.spec.unsupported_reason:
-        message = (
-            f"pool {group.name} is frozen: {group.spec.unsupported_reason}. Upgrade the operator, or change the field"
-        )
+        message = f"pool {group.name} is frozen: {group.spec.unsupported_reason}. {UNREADABLE_FIX}"
         return ActiveFreeze(FreezeCause.NEWER_SCHEMA, message)
     annotation = FreezeAnnotation.read(group)
     if group is None or annotation is None or not annotation.is_active(now):

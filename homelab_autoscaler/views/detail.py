@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import sanitize_message
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.lifecycle.jobs.pods import redact_command_line
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
@@ -158,6 +159,7 @@ def _claim_reports(machine: MachineObjects) -> Iterator[ClaimReport]:
             name=last_claim.name,
             phase=last_claim.phase,
             source=last_claim.call,
+            requester=SOURCES[last_claim.call].description if last_claim.call else "an unknown source",
             reason=last_claim.reason,
             released=last_claim.scaled_down_at is not None,
             requested_at=last_claim.requested_at,

@@ -28,7 +28,7 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
-from homelab_autoscaler.claim.sources import ADOPTION, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
@@ -144,7 +144,7 @@ def _sentence(text: str) -> str:
 def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) -> str:
     """Return one or two sentences about what the machine is doing, and why."""
     claim, reclaim = snapshot.owning_claim, snapshot.reclaim
-    requested = f"{source_of(claim).description} requested it" if claim else ""
+    requested = f"{describe_requester(claim)} requested it" if claim else ""
     if claim is not None and source_of(claim) is ADOPTION:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         is_off = status is DisplayStatus.BOOTING or snapshot.power is PowerState.OFF
@@ -276,7 +276,7 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     )
     if is_booting and claim is not None and claim.spec.deadline_at:
         yield Deadline(claim.spec.deadline_at, "The claim fails if the node is not ready by then.")
-    if claim is not None and claim.wants_machine and claim.spec.expires_at:
+    if claim is not None and claim.wants_machine and claim.spec.expires_at and not snapshot.unsupported_spec:
         at_expiry = replace(snapshot, now=max(snapshot.now, claim.spec.expires_at))
         yield Deadline(claim.spec.expires_at, _describe_expiry(at_expiry, claim.uid, settings))
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
@@ -336,7 +336,9 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
         case DisplayStatus.RECLAIMED:
             yield Action("Return the machine when its owner has finished", commands.own("return", slot.name))
         case DisplayStatus.UNMANAGED:
-            yield Action("Correct the slot", commands.kubectl_on("edit", slot))
+            invalid = snapshot.unreadable_requester or slot
+            noun = "slot" if invalid is slot else invalid.resource.kind
+            yield Action(f"Correct the {noun}", commands.kubectl_on("edit", invalid))
         case DisplayStatus.CORDONED if not has_grace_cordon(snapshot.node):
             yield Action("Let the node accept pods again", commands.kubectl("uncordon", node_name))
         case DisplayStatus.NOT_READY | DisplayStatus.PENDING if snapshot.node and snapshot.is_kubelet_running:

@@ -84,6 +84,8 @@ class ClaimReport(JsonView):
     phase: str
     source: str | None
     """What requested the machine: IncreaseSize (Cluster Autoscaler), Schedule, Manual or Adopt."""
+    requester: str
+    """Who requested the machine, in words."""
     reason: str | None
     released: bool
     """Whether the claim is being deleted or was deleted."""

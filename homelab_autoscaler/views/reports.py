@@ -13,6 +13,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, SlotCondition, SlotPhase
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
+from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -106,6 +107,7 @@ def claim_report(claim: NodeClaim, machine: MachineObjects) -> ClaimReport:
         name=claim.name,
         phase=claim.phase,
         source=claim.spec.request.call,
+        requester=describe_requester(claim),
         reason=claim.status.reason,
         released=claim.deleting,
         requested_at=claim.spec.requested_at,

@@ -14,7 +14,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import ADOPTION, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, source_of
 from homelab_autoscaler.lifecycle.conditions import STILL_REQUESTED
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import unusable_reason
@@ -178,9 +178,8 @@ def _describe_request(machine: MachineObjects) -> str:
     claim = machine.claim
     if claim is None:
         return "the claim has ended" if machine.has_read(NodeClaim) else "the claim could not be read"
-    source = source_of(claim)
-    request = f"requested by {source.description}"
-    if source is ADOPTION:
+    request = f"requested by {describe_requester(claim)}"
+    if source_of(claim) is ADOPTION:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         request = "powered on after a power test" if is_restored else "adopted while running"
     expires_at = claim.spec.expires_at

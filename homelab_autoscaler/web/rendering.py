@@ -18,7 +18,6 @@ from markupsafe import Markup
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
-from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.views.history import DAY
 from homelab_autoscaler.web.access import DASHBOARD
 
@@ -70,7 +69,6 @@ def _environment() -> Environment:
         auto_reload=False,
     )
     environment.globals.update(
-        CLAIM_SOURCES=SOURCES,
         DAY=DAY,
         STATUSES=tuple(DisplayStatus),
         RECENT_PERIOD=_RECENT_PERIOD,

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
+from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over
+from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.webhook.rejection import reject
 
@@ -22,6 +23,10 @@ if TYPE_CHECKING:
 NO_DEADLINE_WARNING = (
     "spec.deadlineAt is not set. If the boot never starts, this claim blocks its slot until you delete the claim. Set "
     "it to at least 12m10s after spec.requestedAt"
+)
+SCALE_DOWN_WARNING = (
+    'spec.request.call is "IncreaseSize", so Cluster Autoscaler may power the machine off when it is idle. To keep it '
+    'on until you delete the claim, use "Manual"'
 )
 
 
@@ -52,10 +57,16 @@ class ClaimValidator:
         if request.operation != "CREATE" or request.subresource:
             return allow()
         claim = request.decode(NodeClaim)
-        causes = [*self._validate_slot(claim), *self._validate_expiry(claim)]
+        causes = [
+            FieldCause(path, f"Invalid value: {text}", "FieldValueInvalid")
+            for path, text in invalid_claim_fields(claim)
+        ]
+        causes += [*self._validate_slot(claim), *self._validate_expiry(claim)]
         if not causes:
             causes += self._validate_schedule(claim)
         warnings = [] if claim.spec.deadline_at else [NO_DEADLINE_WARNING]
+        if source_of(claim) is AUTOSCALER and claim.spec.requested_by != AUTOSCALER.requested_by:
+            warnings.append(SCALE_DOWN_WARNING)
         if causes:
             return reject(causes, warnings)
         return allow(*warnings)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.driver_catalog import DRIVERS, is_relay
+from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.provider.options import parse_threshold
@@ -98,7 +99,8 @@ class SlotValidator:
         if old is not None:
             if old.spec.kubernetes_node_name == name:
                 return
-            yield from self._validate_node_name_change(slot)
+            if old.spec.kubernetes_node_name != UNKNOWN_NAME:  # A name that cannot be parsed may be corrected.
+                yield from self._validate_node_name_change(slot)
         if violation := self._protection.name_violation(name):
             yield FieldCause(_NODE_NAME_PATH, f"Forbidden: {violation}", "FieldValueForbidden")
         for other in self._slots_of_node(name):

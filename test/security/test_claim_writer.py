@@ -2,6 +2,7 @@
 
 import pytest
 from installed.claims import claim_body, create_claim
+from upstream import homelab
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW
@@ -73,6 +74,13 @@ def test_source_of_a_claim_cannot_be_forged(writer, admin):
                 create_claim(user.client, "forged", "no-slot", call)
     with pytest.raises(ForbiddenError, match=r"spec\.request\.call other than"):
         create_claim(writer.client, "forged", "no-slot", "DeleteNodes")
+
+
+@pytest.mark.requirement("SEC-502", "CLAIM-243")
+@pytest.mark.usefixtures("webhook_down")
+def test_writer_can_create_manual_claim_in_upstream_shape(writer):
+    claim = writer.client.create_json(NodeClaim, homelab.claim(), POOLS_NAMESPACE, dry_run=True)
+    assert claim.spec.request.call == "IncreaseSize"
 
 
 @pytest.mark.requirement("SEC-501")

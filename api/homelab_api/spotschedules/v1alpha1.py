@@ -157,6 +157,11 @@ class PrometheusSpotSchedule(TolerantObject):
     status: PrometheusSpotScheduleStatus = Field(default_factory=PrometheusSpotScheduleStatus)
     """The result of the query."""
 
+    @classmethod
+    def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
+        del metadata, status
+        return {"query": "", "activeWhen": Direction.ABOVE, "threshold": "0"}
+
 
 KINDS: Final = (TimeBasedSpotSchedule, PrometheusSpotSchedule)
 _STATUS_MODELS: Final[dict[str, type[ScheduleProviderStatus]]] = {

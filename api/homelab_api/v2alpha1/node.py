@@ -11,9 +11,10 @@ from pydantic import Field
 
 from homelab_api import names
 from homelab_api.driver_catalog import TWO_WAY_DRIVERS
-from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
-from homelab_api.partial import Spec, TolerantObject
+from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
+from homelab_api.partial import LOOKUP_NAME, UNKNOWN_NAME, Spec, TolerantObject
 from homelab_api.schema import (
+    ANY_STRING,
     NAME_FITS_LABEL,
     Bounds,
     CelRule,
@@ -46,9 +47,6 @@ from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, Sleep, SlotPower
 
 Name = Annotated[str, Bounds(max_length=253)]
 
-# The CRD accepts every status that homecluster-dev/homelab-autoscaler may have stored, because the API server would
-# otherwise reject each later status update. Readers drop the values that they do not know.
-_ANY_STRING: Final = SchemaFrom(str)
 _PHASE_OR_EMPTY: Final = OneOf(("", *SlotPhase))
 
 
@@ -109,7 +107,7 @@ class SlotSpec(Spec):
 
     rules: ClassVar[tuple[CelRule, ...]] = (_one_method_rule("startup", "on"), _one_method_rule("shutdown", "off"))
 
-    kubernetes_node_name: DnsSubdomain
+    kubernetes_node_name: Annotated[DnsSubdomain, LOOKUP_NAME]
     """Node name that the machine's kubelet registers. It cannot change while a claim is active."""
     power: SlotPower | None = None
     """Built-in power drivers. Power-on and power-off each need either a driver or a custom pod."""
@@ -192,11 +190,11 @@ class LastClaim(KubeModel):
     """Final phase of the claim."""
     attempt: int = 0
     """Number of this consecutive startup attempt."""
-    call: Annotated[Call | None, _ANY_STRING] = None
+    call: Annotated[Call | None, ANY_STRING] = None
     """Source of the claim."""
     group: Name = ""
     """Pool that the claim was created for."""
-    reason: Annotated[Reason | None, _ANY_STRING] = None
+    reason: Annotated[Reason | None, ANY_STRING] = None
     """Why the claim ended."""
     requested_at: Time | None = None
     """When the machine was requested."""
@@ -316,6 +314,11 @@ class Node(TolerantObject):
     """The machine and how to power it on and off."""
     status: SlotStatus = Field(default_factory=SlotStatus)
     """Observed state of the machine."""
+
+    @classmethod
+    def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
+        del metadata, status
+        return {"kubernetesNodeName": UNKNOWN_NAME}
 
     @property
     def group(self) -> str:

@@ -9,8 +9,8 @@ from pydantic import Field
 
 from homelab_api import names
 from homelab_api.meta import Condition, Conditions, Duration, JsonObject, KubeModel, ResourceInfo, Time
-from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import Bounds, CelRule, GroupName, ListType, immutable, max_duration
+from homelab_api.partial import LOOKUP_NAME, UNKNOWN_NAME, Spec, TolerantObject
+from homelab_api.schema import ANY_STRING, Bounds, CelRule, GroupName, ListType, immutable, max_duration
 from homelab_api.v2alpha1.energy import ClaimEnergy
 from homelab_api.v2alpha1.enums import Call, ClaimPhase, Reason
 
@@ -20,6 +20,7 @@ class SlotRef(KubeModel):
 
     name: Annotated[
         str,
+        LOOKUP_NAME,
         Bounds(min_length=1, max_length=253),
         CelRule(
             "self.size() <= 63 && self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')",
@@ -34,16 +35,16 @@ Name = Annotated[str, Bounds(max_length=253)]
 
 
 class ClaimSlotRef(SlotRef):
-    """A Kubernetes ObjectReference to a slot. Only `name` is required. The other fields must match that slot."""
+    """A Kubernetes ObjectReference to a slot. Only `name` is required."""
 
     api_version: Name | None = None
-    """API group and version of the slot. The version is ignored."""
+    """Must be in the API group `infra.homecluster.dev`."""
     kind: Name | None = None
     """Must be `Node`."""
     namespace: Name | None = None
     """Must be the claim's namespace."""
     uid: Name | None = None
-    """UID of the slot."""
+    """Ignored, because a restore from a backup changes the UID of the slot."""
     resource_version: Name | None = None
     """Ignored."""
     field_path: Name | None = None
@@ -75,7 +76,7 @@ class NodeClaimSpec(Spec):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            "!has(self.expiresAt) || self.request.call in ['Manual', 'ManualPowerOn']",
+            "!has(self.expiresAt) || !has(self.request) || self.request.call in ['Manual', 'ManualPowerOn']",
             "spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt",
             # This message leaves out the value of expiresAt. The API server cannot bound the length of a timestamp
             # converted to a string, and would reject the CRD.
@@ -119,7 +120,7 @@ class NodeClaimStatus(KubeModel):
 
     phase: ClaimPhase | None = None
     """Phase of the claim. An empty phase means pending."""
-    reason: Reason | None = None
+    reason: Annotated[Reason | None, ANY_STRING] = None
     """Why the claim is in this phase."""
     message: Annotated[str, Bounds(max_length=32768)] = ""
     """Human-readable details."""
@@ -181,9 +182,16 @@ class NodeClaim(TolerantObject):
             status["phase"] = ClaimPhase.FAILED if status.get("finishedAt") else ClaimPhase.READY
         return replaced
 
+    @classmethod
+    def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
+        """Treat the claim as Manual. Without a `slotRef`, it blocks the slot that its label names."""
+        del status
+        slot_name = (metadata.get("labels") or {}).get(names.LABEL_NODE) or UNKNOWN_NAME
+        return {"slotRef": {"name": slot_name}, "request": {"call": Call.MANUAL, "group": UNKNOWN_NAME}}
+
     @property
     def slot_name(self) -> str:
-        """Name of the claim's slot. `spec.slotRef` is the only link from a claim to a slot."""
+        """Name of the claim's slot. A label is used only if `spec.slotRef` cannot be parsed."""
         return self.spec.slot_ref.name
 
     @property

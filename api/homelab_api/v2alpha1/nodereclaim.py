@@ -10,7 +10,7 @@ from typing import Annotated, ClassVar
 from pydantic import Field
 
 from homelab_api import names
-from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
+from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, CelRule, immutable
 from homelab_api.v2alpha1.enums import ReclaimPhase, ReclaimSource
@@ -67,6 +67,11 @@ class NodeReclaim(TolerantObject):
     """The reclaimed machine and the reason."""
     status: NodeReclaimStatus = Field(default_factory=NodeReclaimStatus)
     """Progress of the reclaim."""
+
+    @classmethod
+    def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
+        del status
+        return {"slotRef": {"name": metadata.get("name")}}
 
     @property
     def slot_name(self) -> str:

@@ -44,6 +44,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     installation.check_certificates,
     installation.check_clocks,
     pool.check_pools,
+    pool.check_objects,
     pool.check_node_names,
     pool.check_unmanaged_nodes,
     pool.check_job_placement,

@@ -26,6 +26,7 @@ from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.status import is_condition_true
+from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.controllers.claim.cleanup import (
     claims_to_summarize,
     complete_expired,
@@ -201,7 +202,7 @@ def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: date
 def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
     """Return the reason and message if the claim must fail now, or None.
 
-    The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid slot.
+    The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid spec.
     """
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.uid != claim.uid:
@@ -215,6 +216,9 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
     if snapshot.slot.deleting and not claim.deleting:
         return Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
+        invalid_field = next(invalid_claim_fields(claim), None)
+        if invalid_field is not None and not found_machine_running(snapshot):
+            return Failure(Reason.INVALID_SLOT, ": ".join(invalid_field))
         config_error = conditions.find_config_error(deps, deps.options.pod_policy, snapshot)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             # A failed claim would get a running machine powered off as soon as the slot is corrected.

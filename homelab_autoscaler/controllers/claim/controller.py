@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode, Job
+from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import (
     ClaimCondition,
     Group,
@@ -49,12 +50,10 @@ class ClaimReconciler:
             if snapshot is not None:
                 pause_in_dry_run(deps, snapshot, claim)
             return Result(requeue_after=deps.settings.idle_resync)
-        if snapshot is None:
+        if _must_be_left_alone(snapshot, claim):
+            requeue_at = None  # An event on the object and a condition of the slot report the problem.
+        elif snapshot is None:
             requeue_at = _reconcile_without_slot(deps, claim, now)
-        elif _needs_newer_operator(snapshot, claim):
-            # Leave the claim alone, because the fields that this version cannot read may affect how it ends. The slot
-            # reports the problem.
-            requeue_at = None
         elif claim.active:
             requeue_at = reconcile_active(deps, snapshot, claim)
             requeue_at = limit_requeue_to_expiry(deps, snapshot, claim, requeue_at)
@@ -88,14 +87,17 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     )
 
 
-def _needs_newer_operator(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the claim has fields that this version of the operator cannot read, and must be left alone.
+def _must_be_left_alone(snapshot: SlotSnapshot | None, claim: NodeClaim) -> bool:
+    """Return whether the claim or its slot's node name cannot be parsed, so that the claim could be ended wrongly.
 
     A claim that has to end anyway is still processed: it is released or finished, or its slot is reclaimed or deleted.
     """
-    if not claim.spec.unsupported_reason or not claim.wants_machine:
+    if not claim.wants_machine:
         return False
-    return snapshot.reclaim is None and not snapshot.slot.deleting
+    if snapshot is None:
+        return claim.slot_name == UNKNOWN_NAME
+    is_unreadable = bool(claim.spec.unsupported_reason) or snapshot.node_name == UNKNOWN_NAME
+    return is_unreadable and snapshot.reclaim is None and not snapshot.slot.deleting
 
 
 def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime | None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import merge_conditions, new_condition, without_conditions
 from homelab_api.meta import format_time
+from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.status import publish_condition_warnings
@@ -41,6 +42,12 @@ NODE_NAME_TAKEN: Final = "NodeNameTaken"
 def find_config_error(deps: Dependencies, policy: PodPolicy, snapshot: SlotSnapshot) -> Condition | None:
     """Return the condition that explains why no operation may run for the slot, or None if it is valid."""
     slot = snapshot.slot
+    if snapshot.unsupported_spec:  # This comes first, because the other checks would see placeholder values.
+        consequence = "is treated as on" if slot.spec.unsupported_reason else "is not powered on or off"
+        message = f"{snapshot.unsupported_spec}, so the machine {consequence}. {UNREADABLE_FIX}"
+        if slot.deleting:
+            message += f". To delete the slot anyway, annotate it with {names.ANNOTATION_ABANDON}={slot.uid}"
+        return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
     if name_violation := deps.protection.name_violation(snapshot.node_name):
         message = f"spec.kubernetesNodeName: {name_violation}. Change the name, or add a pattern"
         return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNotAllowed", message)
@@ -70,13 +77,6 @@ def _invalid_slot_condition(
     deps: Dependencies, policy: PodPolicy, snapshot: SlotSnapshot, group: Group
 ) -> Condition | None:
     slot = snapshot.slot
-    if snapshot.unsupported_spec:
-        # The unsupported setting is either in the slot itself, or in one of its claims or schedules.
-        consequence = "is treated as on" if slot.spec.unsupported_reason else "is not powered on or off"
-        message = (
-            f"{snapshot.unsupported_spec}, so the machine {consequence}. Upgrade the operator, or change the field"
-        )
-        return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
     older_slot = find_older_slot(slot, deps.slots_for_node(slot.spec.kubernetes_node_name))
     if older_slot is not None:
         return new_condition(

@@ -78,7 +78,7 @@ def to_model(kind: type[T], body: JsonObject, observers: Iterable[UnreadableObse
     """Validate an object from `parse_document`, dropping invalid values.
 
     Returns:
-        The object, or None if it lacks a required field. The CRDs do not allow that.
+        The object, or None if it lacks a required field. The operator's own kinds get a placeholder instead.
     """
     obj: T | None
     reported: KubeObject

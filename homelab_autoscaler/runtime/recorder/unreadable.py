@@ -6,6 +6,8 @@ import math
 import threading
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.partial import UNREADABLE_FIX
+
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime.recorder.recorder import EventRecorder
@@ -35,10 +37,7 @@ class UnreadableReporter:
                     del self._waiting[next(iter(self._waiting))]
                 return
         path, _ = obj.metadata.unreadable_field or ("", "")
-        message = (
-            f"{obj.resource.kind} {obj.name} cannot be read completely: {obj.unreadable_reason}. Change the field, or "
-            "delete the object"
-        )
+        message = f"{obj.resource.kind} {obj.name} cannot be read completely: {obj.unreadable_reason}. {UNREADABLE_FIX}"
         self._recorder.event(obj, "Warning", UNREADABLE_OBJECT, message, dedupe=(path,), dedupe_window=math.inf)
 
     def run(self, stop: StopSignal) -> None:

@@ -1,10 +1,9 @@
 """The operator is downgraded while newer CRDs stay, so objects contain values it does not know."""
 
 import pytest
+from unreadable import remove_schemas
 
-from homelab_api.crd import DEFINITIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -32,10 +31,7 @@ NEWER_SPECS = {
 @pytest.fixture
 def cluster(cluster):
     """A cluster whose CRDs accept any field and value."""
-    anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    for crd in (entry.to_json() for entry in DEFINITIONS):
-        crd["spec"]["versions"][0] |= {"schema": {"openAPIV3Schema": anything}, "selectableFields": []}
-        cluster.client.patch(CustomResourceDefinition, crd["metadata"]["name"], None, MergePatch({"spec": crd["spec"]}))
+    remove_schemas(cluster.client)
     return cluster
 
 

@@ -5,7 +5,7 @@ from homelab_api.meta import format_time
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
-from homelab_autoscaler.webhook.claims import NO_DEADLINE_WARNING, ClaimValidator
+from homelab_autoscaler.webhook.claims import NO_DEADLINE_WARNING, SCALE_DOWN_WARNING, ClaimValidator
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
 
@@ -78,10 +78,34 @@ def test_claim_for_missing_slot_is_denied(make):
     }
 
 
+@pytest.mark.requirement("CLAIM-243")
+@pytest.mark.parametrize(("requested_by", "warns"), [("alex", True), (None, True), ("cluster-autoscaler", False)])
+def test_user_is_warned_that_increase_size_allows_a_scale_down(make, requested_by, warns):
+    decision = claim_admission(make)(review(make.claim(spec={"requestedBy": requested_by})))
+    assert decision.allowed
+    assert (SCALE_DOWN_WARNING in decision.warnings) is warns
+
+
+@pytest.mark.requirement("CLAIM-241", "CLAIM-242")
+def test_claim_for_scale_down_or_other_namespace_is_denied(make):
+    claim = make.claim(call="DeleteNodes", spec={"slotRef": {"name": "worker-01", "namespace": "other", "uid": "old"}})
+    found = causes(claim_admission(make)(review(claim)))
+    assert set(found) == {"spec.slotRef.namespace", "spec.request.call"}
+    assert '"other"' in found["spec.slotRef.namespace"]
+    assert 'Use "lab"' in found["spec.slotRef.namespace"]
+
+
+def test_unreadable_node_name_can_be_corrected_while_a_claim_is_active(make):
+    slot = make.slot("worker-01")
+    request = review(slot, "UPDATE", slot)
+    del request.old_object["spec"]["kubernetesNodeName"]
+    assert slot_admission(make, claims=[make.claim(phase="ready")])(request).allowed
+
+
 @pytest.mark.requirement("CLAIM-120")
 def test_claim_without_deadline_is_allowed_with_warning(make):
-    assert list(claim_admission(make)(review(make.claim())).warnings) == [NO_DEADLINE_WARNING]
-    with_deadline = make.claim(spec={"deadlineAt": "2026-03-04T09:50:25Z"})
+    assert list(claim_admission(make)(review(make.claim(call="Manual"))).warnings) == [NO_DEADLINE_WARNING]
+    with_deadline = make.claim(call="Manual", spec={"deadlineAt": "2026-03-04T09:50:25Z"})
     assert not claim_admission(make)(review(with_deadline)).warnings
 
 

@@ -452,3 +452,12 @@ class ScheduledMachine(TolerantObject):
     """The machine, its schedule and how it is removed."""
     status: ScheduledMachineStatus = Field(default_factory=ScheduledMachineStatus)
     """Current state and the next scheduled change."""
+
+    @classmethod
+    def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
+        """Keep the slot of the schedule's own claim, which is named `<slot>-<hash>`, so that the claim stays."""
+        del metadata
+        match status.get("claimRef"):
+            case {"call": Call.SCHEDULE, "name": str(name)}:
+                return {"schedule": {}, "slotRef": {"name": name.rpartition("-")[0] or name}}
+        return {"schedule": {}}

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job, Lease, Pod
+from homelab_api.crd import DEFINITIONS
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler import bounded_json
@@ -180,7 +181,12 @@ def test_year_that_python_cannot_represent_is_clamped(year, read_as):
 
 
 @pytest.mark.requirement("SEC-104")
-def test_object_without_a_required_field_is_skipped_and_reported():
+@pytest.mark.parametrize("kind", [entry.model for entry in DEFINITIONS])
+@pytest.mark.parametrize("spec", [{}, "text", [1]])
+def test_own_object_without_a_usable_spec_is_kept_and_reported(kind, spec):
     reported = []
-    assert to_model(NodeClaim, stored("bad"), [reported.append]) is None
-    assert [(obj.name, obj.metadata.unreadable_field[0]) for obj in reported] == [("bad", "slotRef")]
+    obj = to_model(kind, stored("bad", spec), [reported.append])
+    needs_spec = bool(spec) or any(info.is_required() for info in type(obj.spec).model_fields.values())
+    assert obj.name == "bad"
+    assert reported == ([obj] if needs_spec else [])
+    assert bool(obj.spec.unsupported_reason) == needs_spec

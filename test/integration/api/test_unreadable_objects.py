@@ -1,0 +1,157 @@
+"""The CLI, the web UI and the API server with objects that were stored under other CRDs."""
+
+import json
+from pathlib import Path
+
+import pytest
+from sample_homelab import read_url, serve_web_ui
+from unreadable import DAMAGE, remove_schemas
+from upstream import homelab
+
+from homelab_api import names
+from homelab_api.crd import definitions
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.cli.__main__ import main
+from homelab_autoscaler.cli.connection import connected
+from kube_sandbox.testing.backends import control_plane_from_env
+
+CRD_FILES = Path(__file__).parents[3] / "config" / "crd" / "bases"
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+DAMAGED = {f"m{number}": row for number, row in enumerate(DAMAGE.values())}
+"""By the name of the machine that the damaged object belongs to."""
+
+
+def path(kind):
+    return f"/apis/{kind.resource.api_version}/namespaces/homelab/{kind.resource.plural}"
+
+
+def manifest(kind, name):
+    if kind is Node:
+        return homelab.slot(name)
+    specs = {
+        Group: {},
+        NodeClaim: homelab.claim(name, expiresAt=None)["spec"],
+        NodeReclaim: {"slotRef": {"name": name}},
+        ScheduledMachine: {"slotRef": {"name": name}, "schedule": {"hoursOfDay": ["9-17"]}},
+    }
+    metadata = {"name": name, "labels": {names.LABEL_NODE: name}}
+    return {
+        "apiVersion": kind.resource.api_version,
+        "kind": kind.resource.kind,
+        "metadata": metadata,
+        "spec": specs[kind],
+    }
+
+
+def is_accepted(plane, kind, spec):
+    body = manifest(kind, "probe") | {"spec": spec}
+    return plane.client.request("POST", f"{path(kind)}?dryRun=All", body=body).status == 201
+
+
+def start(plane):
+    """Install the CRDs without their schemas, and create a pool."""
+    plane.install_crds(CRD_FILES)
+    plane.client.create("/api/v1/namespaces", {"metadata": {"name": "homelab"}})
+    with connected(str(plane.kubeconfig), namespace="homelab") as (client, _, _):
+        remove_schemas(client)
+    for kind in (Group, Node, NodeClaim, NodeReclaim, ScheduledMachine):
+        plane.eventually(lambda kind=kind: is_accepted(plane, kind, "text"), "the schema is removed")
+    plane.client.create(path(Group), homelab.group())
+
+
+@pytest.fixture(scope="module")
+def plane():
+    """A control plane with this project's CRDs, and one damaged object of each sort that was stored before them."""
+    with control_plane_from_env() as started:
+        start(started)
+        for name, (kind, spec, _) in DAMAGED.items():
+            for created in {Node, kind}:
+                started.client.create(path(created), manifest(created, name))
+            started.client.patch(f"{path(kind)}/{name}", {"spec": spec})
+        for crd in definitions():
+            started.client.patch(f"{CRDS}/{crd['metadata']['name']}", {"spec": crd["spec"]})
+        for kind in {row[0] for row in DAMAGED.values()}:
+            started.eventually(lambda kind=kind: not is_accepted(started, kind, "text"), "the schema is back")
+        yield started
+
+
+def run(plane, capsys, *arguments):
+    code = main([*arguments, f"--kubeconfig={plane.kubeconfig}"])
+    return code, *capsys.readouterr()
+
+
+def test_doctor_names_every_unreadable_object(plane, capsys):
+    code, output, _ = run(plane, capsys, "doctor", "--no-probe", "-o", "json")
+    findings = {entry["subject"]: entry for entry in json.loads(output) if entry["check"] == "Objects"}
+    assert (code, len(findings)) == (1, len(DAMAGED))
+    for name, (kind, _, message) in DAMAGED.items():
+        finding = findings[f"{kind.resource.kind.lower()}/{name}"]
+        assert message in finding["message"]
+        assert f"kubectl edit {kind.resource.group_resource} {name}" in finding["fix"]
+    assert "secret" not in output
+
+
+@pytest.mark.parametrize("command", ["status", "status -o wide", "status -o json", "status --on", "energy"])
+def test_listing_commands_show_machines_with_unreadable_objects(plane, capsys, command):
+    code, output, _ = run(plane, capsys, *command.split())
+    assert code == 0
+    assert "m8" in output
+
+
+def test_explain_shows_every_machine_and_schedule(plane, capsys):
+    schedules = [f"sm/{name}" for name, row in DAMAGED.items() if row[0] is ScheduledMachine]
+    code, output, _ = run(plane, capsys, "explain", "-o", "json", *DAMAGED, *schedules)
+    assert (code, len(json.loads(output)["items"])) == (0, len(DAMAGED) + len(schedules))
+
+
+def test_schedule_command_reports_unreadable_schedules(plane, capsys):
+    for name in (name for name, row in DAMAGED.items() if row[0] is ScheduledMachine):
+        _, output, errors = run(plane, capsys, "schedule", name)
+        assert "spec." in output + errors
+
+
+def test_uninstall_check_lists_unreadable_slots(plane, capsys):
+    code, output, _ = run(plane, capsys, "uninstall-check")
+    assert code == 1
+    assert "nodes.infra.homecluster.dev homelab/m10" in output
+
+
+def test_web_ui_shows_every_machine(plane):
+    with serve_web_ui(plane.kubeconfig) as origin:
+        assert read_url(f"{origin}/api/v1/summary")["machines"] == len(DAMAGED)
+        assert "m8" in read_url(origin)
+        for name in DAMAGED:
+            assert name in read_url(f"{origin}/dashboard/machines/homelab/{name}")
+
+
+def test_finalizers_of_objects_with_an_invalid_spec_can_be_changed(plane):
+    """The operator could otherwise not let such an object be deleted."""
+    out = []
+    for (label, (kind, spec, _)), name in zip(DAMAGE.items(), DAMAGED):
+        for sub, body in (("", {"metadata": {"finalizers": ["example.com/x"]}}), ("/status", {"status": {"observedGeneration": 3}})):
+            try:
+                plane.client.patch(f"{path(kind)}/{name}{sub}", body)
+            except Exception as e:
+                out.append(f"{label} {sub}: {str(e)[30:230]}")
+    assert not out, "\n".join(out)
+
+
+def test_commands_name_the_fix_while_upstream_crds_are_installed(capsys):
+    with control_plane_from_env() as plane:
+        start(plane)
+        for kind in (Node, NodeClaim):
+            plane.client.create(path(kind), homelab.slot() if kind is Node else homelab.claim())
+        for kind in (NodeReclaim, ScheduledMachine):
+            plane.client.delete(f"{CRDS}/{kind.resource.group_resource}")
+            plane.eventually(lambda kind=kind: plane.client.request("GET", path(kind)).status == 404, "not served")
+        for command in (
+            "status",
+            "doctor --no-probe",
+            "energy",
+            "explain m",
+            "reclaim m --yes",
+            "freeze pool --for 1h",
+        ):
+            _, _, errors = run(plane, capsys, *command.split())
+            assert "CRDs are probably those of homelab-autoscaler 0.2. Install or upgrade" in errors, command
