@@ -39,7 +39,7 @@ def check_pools(state: DoctorState) -> Iterator[Finding]:
 
 def check_objects(state: DoctorState) -> Iterator[Finding]:
     """Report the objects that cannot be parsed, even if the operator is not running or their events have expired."""
-    for obj in (*state.groups, *state.slots, *state.claims, *state.reclaims, *state.schedules):
+    for obj in (*state.groups, *state.slots, *state.claims, *state.reclaims, *(state.schedules or ())):
         if obj.unreadable_reason:
             edit = f"kubectl edit {obj.resource.group_resource} {obj.name} -n {obj.namespace}"
             yield DoctorCheck.OBJECTS.failed(

@@ -132,7 +132,6 @@ class DoctorState:
     slots: tuple[Node, ...] = ()
     claims: tuple[NodeClaim, ...] = ()
     reclaims: tuple[NodeReclaim, ...] = ()
-    schedules: tuple[ScheduledMachine, ...] = ()
     nodes: tuple[CoreNode, ...] = ()
     at: datetime = _MIN_TIME
     local_clock_skew: float = 0.0
@@ -172,7 +171,6 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         slots=list_in_pools(client, Node, target),
         claims=list_in_pools(client, NodeClaim, target),
         reclaims=_read_if_permitted(lambda: list_in_pools(client, NodeReclaim, target)) or (),
-        schedules=_read_if_permitted(lambda: list_in_pools(client, ScheduledMachine, target)) or (),
         nodes=nodes,
         local_clock_skew=local_clock_skew,
         crds=None if crds is None else {crd.name: crd for crd in crds},

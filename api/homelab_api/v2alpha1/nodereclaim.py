@@ -56,7 +56,8 @@ class NodeReclaim(TolerantObject):
     read_limit: ClassVar[int] = 64 * 1024
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            "self.metadata.name == self.spec.slotRef.name",
+            # A rule that fails to evaluate would block every write to a stored object that lacks the field.
+            "!has(self.spec.slotRef) || self.metadata.name == self.spec.slotRef.name",
             "metadata.name must equal spec.slotRef.name: there is one NodeReclaim per slot",
             "'metadata.name \"' + self.metadata.name + '\" must equal spec.slotRef.name \"' + self.spec.slotRef.name "
             "+ '\": there is one NodeReclaim per slot'",

@@ -56,7 +56,7 @@ spec:
                       messageExpression: '''"'' + self + ''" is not a valid slot name: use at most 63 lower-case
                         letters, digits, dashes and dots'''
                   apiVersion:
-                    description: API group and version of the slot. The version is ignored.
+                    description: Must be in the API group `infra.homecluster.dev`.
                     type: string
                     maxLength: 253
                   kind:
@@ -68,7 +68,7 @@ spec:
                     type: string
                     maxLength: 253
                   uid:
-                    description: UID of the slot.
+                    description: Ignored, because a restore from a backup changes the UID of the slot.
                     type: string
                     maxLength: 253
                   resourceVersion:
@@ -199,7 +199,7 @@ spec:
             - slotRef
             - request
             x-kubernetes-validations:
-            - rule: '!has(self.expiresAt) || self.request.call in [''Manual'', ''ManualPowerOn'']'
+            - rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'']'
               message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
               messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call
                 + ''": remove expiresAt'''
@@ -221,31 +221,7 @@ spec:
               reason:
                 description: Why the claim is in this phase.
                 type: string
-                enum:
-                - StartupJobCreated
-                - MachineReady
-                - MachineAdopted
-                - DeadlineExceeded
-                - AttemptLimitExceeded
-                - StartupJobFailed
-                - StartupJobTimeout
-                - ReadinessGateTimeout
-                - StuckTransition
-                - InvalidSlot
-                - SlotLocked
-                - MachineGone
-                - Superseded
-                - SlotDeleted
-                - EmergencyReclaim
-                - ShutdownJobFailed
-                - ShutdownJobTimeout
-                - NodeDeleted
-                - CancelledByDecreaseTargetSize
-                - DeletedByHand
-                - ScheduleEnded
-                - KillSwitch
-                - Expired
-                - Abandoned
+                maxLength: 1024
               message:
                 description: Human-readable details.
                 type: string

@@ -29,7 +29,7 @@ spec:
         description: Takes a machine out of the cluster for its owner and leaves it on. Must have the same name
           as its slot.
         x-kubernetes-validations:
-        - rule: self.metadata.name == self.spec.slotRef.name
+        - rule: '!has(self.spec.slotRef) || self.metadata.name == self.spec.slotRef.name'
           message: 'metadata.name must equal spec.slotRef.name: there is one NodeReclaim per slot'
           messageExpression: '''metadata.name "'' + self.metadata.name + ''" must equal spec.slotRef.name "'' +
             self.spec.slotRef.name + ''": there is one NodeReclaim per slot'''
