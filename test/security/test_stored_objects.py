@@ -1,11 +1,13 @@
 """Objects that the API server stores although they are huge, deeply nested or not valid UTF-8."""
 
+import copy
 import re
 from types import SimpleNamespace
 
 import orjson
 import pytest
 from installed.claims import claim_body
+from upstream import homelab
 
 import kube_sandbox.client
 from homelab_api.core import Pod
@@ -18,6 +20,7 @@ pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
 DEEP = b'{"f:\xff":' + b'{"f:a":' * 1100 + b"{}" + b"}" * 1101
 """Nested more deeply than orjson and the json module allow, with a key that is not UTF-8."""
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 PODS = "/api/v1/namespaces/default/pods"
 CLAIMS = "/apis/infra.homecluster.dev/v2alpha1/namespaces/homelab-pools/nodeclaims"
 
@@ -163,5 +166,37 @@ def test_machine_stays_on_while_its_node_is_unreadable(cluster, pool):
     assert cluster.commands(slot) == ["on"]
 
     kubelet.patch(path, {"metadata": {"labels": dict.fromkeys(keys)}})
+    pool.until("the claim is gone", lambda: pool.phase(claim) == "gone")
+    assert cluster.commands(slot) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SEC-104", "SEC-109", "CLAIM-243")
+@pytest.mark.usefixtures("operator")
+def test_claim_that_lost_a_required_field_is_reported_and_can_be_deleted(cluster, pool):
+    slot = cluster.add_machine(pool, "partial")
+    pool.until("the slot has a phase", lambda: pool.slot(slot).status.phase)
+    writer = cluster.actor("partial-writer", "homelab-autoscaler-operator")
+    claim = writer.client.create_json(NodeClaim, homelab.claim(slot, deadlineAt=None), pool.namespace)
+    pool.until("the claim is ready", lambda: pool.phase(claim) == "ready")
+
+    api, crd = cluster.plane.client, f"{CRDS}/{NodeClaim.resource.group_resource}"
+    versions = api.get(crd)["spec"]["versions"]
+    relaxed = copy.deepcopy(versions)
+    relaxed[0]["schema"]["openAPIV3Schema"]["properties"]["spec"]["required"].remove("request")
+    api.patch(crd, {"spec": {"versions": relaxed}})
+    removal = {"body": {"spec": {"request": None}}, "content_type": "application/merge-patch+json"}
+    try:
+        pool.until("it is removed", lambda: api.request("PATCH", f"{CLAIMS}/{claim.name}", **removal).status == 200)
+    finally:
+        api.patch(crd, {"spec": {"versions": versions}})
+
+    pool.until("the slot is blocked", lambda: pool.slot(slot).status.display_status == "Unmanaged")
+    pool.until("the claim has an event", lambda: unreadable_events(cluster, pool.namespace, claim.name))
+    (event,) = unreadable_events(cluster, pool.namespace, claim.name)
+    assert "spec.request: this required field is missing. Correct the field" in event.message
+    assert cluster.commands(slot) == ["on"]
+
+    writer.client.delete(NodeClaim, claim.name, pool.namespace)
     pool.until("the claim is gone", lambda: pool.phase(claim) == "gone")
     assert cluster.commands(slot) == ["on", "off"]

@@ -67,7 +67,8 @@ def test_scale_down_claim_keeps_running_machine_on_until_it_is_deleted(cluster, 
     cluster.add_machine(on=True, boot_seconds=5)
     cluster.until("the node is ready", lambda: cluster.slot().status.power_state == "on")
     claim = create(cluster, request={"call": call, "group": "pool"})
-    cluster.run(200)
+    cluster.until("ready", lambda: cluster.phase(claim) != "pending", step=10)
+    cluster.run(60)
     assert (cluster.phase(claim), cluster.commands()) == ("ready", [])
 
     cluster.client.delete(NodeClaim, claim.name, "lab")
