@@ -39,14 +39,21 @@ def check_pools(state: DoctorState) -> Iterator[Finding]:
 
 def check_objects(state: DoctorState) -> Iterator[Finding]:
     """Report the objects that cannot be parsed, even if the operator is not running or their events have expired."""
-    for obj in (*state.groups, *state.slots, *state.claims, *state.reclaims, *(state.schedules or ())):
-        if obj.unreadable_reason:
-            edit = f"kubectl edit {obj.resource.group_resource} {obj.name} -n {obj.namespace}"
-            yield DoctorCheck.OBJECTS.failed(
-                sanitize_message(f"It cannot be read completely: {obj.unreadable_reason}."),
-                f"{obj.resource.kind.lower()}/{state.name_of(obj)}",
-                fix=f"{UNREADABLE_FIX}. Run `{edit}`.",
-            )
+    check = DoctorCheck.OBJECTS
+    objects = (*state.groups, *state.slots, *state.claims, *state.reclaims, *(state.schedules or ()))
+    problems = [
+        check.failed(
+            sanitize_message(f"It cannot be read completely: {obj.unreadable_reason}."),
+            f"{obj.resource.kind.lower()}/{state.name_of(obj)}",
+            fix=f"{UNREADABLE_FIX}. Run `kubectl edit {obj.resource.group_resource} {obj.name} -n {obj.namespace}`.",
+        )
+        for obj in objects
+        if obj.unreadable_reason
+    ]
+    if objects:
+        yield from problems or [check.passed(f"All {len(objects)} stored object(s) can be read.")]
+    else:
+        yield check.skipped("There are no objects to check.")
 
 
 def check_node_names(state: DoctorState) -> Iterator[Finding]:

@@ -110,7 +110,7 @@ def test_claim_survives_while_node_name_is_unreadable(cluster):
     cluster.run(60)
     patch_spec(cluster, slot, {"kubernetesNodeName": "node-m"})
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", step=5)
-    assert not cluster.jobs(), cluster.describe()
+    assert cluster.commands() == ["on"]  # The power button.
 
 
 def test_deleted_unreadable_slot_names_the_annotation_that_releases_it(cluster):

@@ -783,7 +783,7 @@ spec:
                   description: 'The requested slot. Immutable.'
                   properties:
                     apiVersion:
-                      description: 'API group and version of the slot. The version is ignored.'
+                      description: 'Must be in the API group `infra.homecluster.dev`.'
                       maxLength: 253
                       type: string
                     fieldPath:
@@ -812,7 +812,7 @@ spec:
                       maxLength: 253
                       type: string
                     uid:
-                      description: 'UID of the slot.'
+                      description: 'Ignored, because a restore from a backup changes the UID of the slot.'
                       maxLength: 253
                       type: string
                   required:
@@ -838,7 +838,7 @@ spec:
                   message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
                   messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call + ''": remove expiresAt'''
                   reason: FieldValueForbidden
-                  rule: '!has(self.expiresAt) || self.request.call in [''Manual'', ''ManualPowerOn'']'
+                  rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'']'
             status:
               default:
                 observedGeneration: -1
@@ -961,31 +961,7 @@ spec:
                   type: string
                 reason:
                   description: 'Why the claim is in this phase.'
-                  enum:
-                    - StartupJobCreated
-                    - MachineReady
-                    - MachineAdopted
-                    - DeadlineExceeded
-                    - AttemptLimitExceeded
-                    - StartupJobFailed
-                    - StartupJobTimeout
-                    - ReadinessGateTimeout
-                    - StuckTransition
-                    - InvalidSlot
-                    - SlotLocked
-                    - MachineGone
-                    - Superseded
-                    - SlotDeleted
-                    - EmergencyReclaim
-                    - ShutdownJobFailed
-                    - ShutdownJobTimeout
-                    - NodeDeleted
-                    - CancelledByDecreaseTargetSize
-                    - DeletedByHand
-                    - ScheduleEnded
-                    - KillSwitch
-                    - Expired
-                    - Abandoned
+                  maxLength: 1024
                   type: string
                 shutdownAttempts:
                   description: 'Number of shutdown Jobs that failed to power off the machine. Set it to 0 to retry immediately.'
@@ -1190,7 +1166,7 @@ spec:
           x-kubernetes-validations:
             - message: 'metadata.name must equal spec.slotRef.name: there is one NodeReclaim per slot'
               messageExpression: '''metadata.name "'' + self.metadata.name + ''" must equal spec.slotRef.name "'' + self.spec.slotRef.name + ''": there is one NodeReclaim per slot'''
-              rule: 'self.metadata.name == self.spec.slotRef.name'
+              rule: '!has(self.spec.slotRef) || self.metadata.name == self.spec.slotRef.name'
       served: true
       storage: true
       subresources:
