@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 TOKEN_DIRECTORY: Final = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105 - a path, not a secret
 """The directory in which Kubernetes clients look for the pod's ServiceAccount token."""
-
+PREVIOUS_OPERATOR_ACCOUNTS: Final = ("controller-manager", "homelab-autoscaler-controller-manager")
+"""The ServiceAccounts of the operator of homecluster-dev/homelab-autoscaler, which its examples give to Jobs."""
 
 _WAKE_ON_LAN_DISABLED: Final = (
     "Wake-on-LAN needs Jobs with hostNetwork, which are disabled. Set the Helm value wakeOnLan.enabled=true, or add "
@@ -106,6 +107,9 @@ class PodPolicy:
                 f"{path}.serviceAccount",
                 f'"{account}" is the operator\'s own ServiceAccount. Create a separate ServiceAccount for the script',
             )
+        elif account in PREVIOUS_OPERATOR_ACCOUNTS and not _is_allowed(account, self.service_accounts or ()):
+            fix = "Remove the field, or convert the file with `homelab-autoscaler manifests migrate`"
+            yield f"{path}.serviceAccount", f'"{account}" is the ServiceAccount of the previous operator. {fix}'
         elif account and not _is_allowed(account, self.service_accounts):
             yield f"{path}.serviceAccount", _not_allowed(account, self.service_accounts, "--allowed-service-account")
         if pod.priority_class_name == names.FORBIDDEN_PRIORITY_CLASS:

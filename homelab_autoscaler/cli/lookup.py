@@ -16,6 +16,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_mach
 from homelab_autoscaler.runtime import ApiError, KindNotServedError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule, SlotSchedules
+from homelab_autoscaler.slot.takeover import MOVE_HINT
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
@@ -68,7 +69,9 @@ def unreconciled_slots_warning(client: Client, slots: Iterable[Node], namespace:
         watched_namespaces = sorted({slot.namespace for slot in client.list(Node).items if not is_unreconciled(slot)})
     except ApiError:
         watched_namespaces = None
-    if watched_namespaces and namespace not in watched_namespaces:
+    if namespace == names.DEFAULT_NAMESPACE:
+        hint = MOVE_HINT
+    elif watched_namespaces and namespace not in watched_namespaces:
         hint = (
             f"The operator manages machines in: {', '.join(watched_namespaces)}. Move the pool there, or set the Helm "
             "value `pools.namespace` or `allNamespaces.enabled`."

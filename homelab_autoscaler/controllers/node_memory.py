@@ -37,7 +37,9 @@ class NodeMemoryReconciler:
         """Reconcile one slot. It writes the Node at most once, and the watch event triggers the next reconcile."""
         deps = self._deps
         snapshot = deps.snapshots.read(request.namespace, request.name)
-        if snapshot is None or find_older_slot(snapshot.slot, deps.slots_for_node(snapshot.node_name)):
+        if snapshot is None or snapshot.needs_takeover:
+            return Result()
+        if find_older_slot(snapshot.slot, deps.slots_for_node(snapshot.node_name)):
             return Result()
         node = slot_node(snapshot)
         is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up

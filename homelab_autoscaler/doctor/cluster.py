@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import sanitize_message
 from homelab_api.crd import definitions
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
+from homelab_autoscaler.doctor.migration import must_move
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.agent import agent_policies
@@ -85,10 +86,10 @@ def _field_paths(schema: JsonObject, path: str = "") -> set[str]:
 def check_operator(state: DoctorState) -> Iterator[Finding]:
     """Check that the operator holds the leader Lease and has reconciled all slots."""
     check = DoctorCheck.OPERATOR
-    unreconciled = [state.name_of(slot) for slot in state.slots if is_unreconciled(slot)]
-    if unreconciled:
+    unreconciled = [slot for slot in state.slots if is_unreconciled(slot)]
+    if ignored := [state.name_of(slot) for slot in unreconciled if not must_move(state, slot)]:
         yield check.failed(
-            f"The operator has not reconciled {', '.join(unreconciled)}.",
+            f"The operator has not reconciled {', '.join(ignored)}.",
             fix="Check that it is running and watches their namespace (Helm value pools.namespace or "
             "allNamespaces.enabled).",
         )

@@ -21,6 +21,7 @@ class DoctorCheck(StrEnum):
     """The name of a check, and a factory for its findings. Scripts may depend on these values."""
 
     CRDS = "CRDs"
+    MIGRATION = "Migration"
     OPERATOR = "Operator"
     WEBHOOK = "Webhook"
     ADMISSION_POLICY = "AdmissionPolicy"

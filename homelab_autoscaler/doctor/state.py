@@ -22,6 +22,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
+from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
@@ -86,6 +87,8 @@ K = TypeVar("K", bound=KubeObject)
 
 INVALID_TEST_FIELD: Final = "spec.killIfCommands[0]"
 """The field of the test slot that the webhook must reject."""
+PREVIOUS_WEBHOOK: Final = "homelab-autoscaler-validating-webhook-configuration"
+"""The ValidatingWebhookConfiguration of homecluster-dev/homelab-autoscaler."""
 _MIN_TIME: Final = datetime.min.replace(tzinfo=UTC)
 _NODE_LEASE_NAMESPACE: Final = "kube-node-lease"
 
@@ -123,6 +126,8 @@ class DoctorState:
         autoscaler: Cluster Autoscaler's Deployment, or None if it is missing or may not be read.
         agent_pods: The pods of the reclaim agents, or None if they may not be read.
         schedules: The ScheduledMachines in the pools' namespaces, or None if they may not be read.
+        previous_controller: A message if the controller of homecluster-dev/homelab-autoscaler is known to run.
+        has_previous_webhook: Whether that project's webhook configuration is known to exist.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
     """
@@ -145,6 +150,8 @@ class DoctorState:
     autoscaler: Deployment | None = None
     agent_pods: Sequence[Pod] | None = None
     schedules: Sequence[ScheduledMachine] | None = ()
+    previous_controller: str | None = None
+    has_previous_webhook: bool = False
     probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
 
@@ -187,6 +194,10 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         autoscaler=_read_autoscaler(client, target),
         agent_pods=_read_if_permitted(lambda: list_agent_pods(client, names.AGENT_NAMESPACE)),
         schedules=_read_if_permitted(lambda: list_in_pools(client, ScheduledMachine, target)),
+        previous_controller=ControllerDetector(client, HOMECLUSTER).describe_active_controller(clock.now()),
+        has_previous_webhook=bool(
+            _read_if_available(lambda: client.get(ValidatingWebhookConfiguration, PREVIOUS_WEBHOOK))
+        ),
         at=clock.now(),
     )
 

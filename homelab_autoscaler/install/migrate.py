@@ -1,32 +1,42 @@
-"""Converts v1alpha1 Group and Node manifests to v2alpha1, with notes for the user.
+"""Converts the manifests of homecluster-dev/homelab-autoscaler, with notes for the user.
 
 In v1alpha1, a slot's `spec.powerState` requested power. In v2alpha1 only a NodeClaim does, so the desired power state
-cannot be converted. The notes list dropped fields, and differences that affect the user's power scripts.
+cannot be converted. A v2alpha1 object only has to leave the operator's namespace and ServiceAccount. The notes list
+dropped fields, and differences that affect the user's power scripts.
 """
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaimSpec
 from homelab_api.v2alpha1.group import GroupSpec
 from homelab_api.v2alpha1.node import Pricing, SlotSpec
 from homelab_api.v2alpha1.pod import MinimalPodSpec, Volume
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.install.script_notes import script_notes
+from homelab_autoscaler.pod_policy import PREVIOUS_OPERATOR_ACCOUNTS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Collection, Iterable
 
     from homelab_api.meta import JsonObject, KubeModel
 
 OLD_VERSION: Final = f"{names.GROUP}/v1alpha1"
-_OLD_GROUP_LABEL: Final = "group"
+_VERSION: Final = Node.resource.api_version
+_POD_SPECS: Final = ("startupPodSpec", "shutdownPodSpec")
 _SERVER_SET_METADATA: Final = frozenset(
     {"creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"}
 )
-_LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
+_DROPPED_ANNOTATIONS: Final = (
+    "kubectl.kubernetes.io/last-applied-configuration",
+    names.ANNOTATION_LOCK,
+    names.ANNOTATION_LOCK_OWNER,
+    names.ANNOTATION_LOCK_TIMESTAMP,
+    names.ANNOTATION_LOCK_TIMEOUT,
+)
 _POWER_ON_VALUES: Final = ("on", "true", True)  # YAML parses an unquoted `on` as true.
 _SCALING_FIELDS: Final = (
     "scaleDownUtilizationThreshold",
@@ -52,34 +62,85 @@ class MigrationResult:
     notes: tuple[str, ...]
 
 
-def migrate_object(old: JsonObject, namespace: str = "") -> MigrationResult:
-    """Convert a v1alpha1 Group or Node to v2alpha1. Validating the values is left to the API server.
+def find_mounted_objects(objects: Iterable[JsonObject]) -> set[tuple[str, str]]:
+    """Return (kind, name) of each Secret, ConfigMap and ServiceAccount that the converted slots use."""
+    specs = [body["spec"] for body in objects if body["kind"] == "Node"]
+    pods = [spec[field] for spec in specs for field in _POD_SPECS if field in spec]
+    volumes = [volume for pod in pods for volume in pod.get("volumes", ())]
+    return {
+        *(("ServiceAccount", str(pod.get("serviceAccount"))) for pod in pods),
+        *(("Secret", str(volume.get("secretName"))) for volume in volumes),
+        *(("ConfigMap", str(volume.get("configMapName"))) for volume in volumes),
+    }
 
-    Args:
-        old: The v1alpha1 object.
-        namespace: The new namespace, or "" to keep the current one.
+
+def is_pool_object(old: JsonObject) -> bool:
+    """Return whether the object is a Group, a slot or a claim."""
+    return old.get("apiVersion") in (OLD_VERSION, _VERSION) and old.get("kind") in ("Group", "Node", "NodeClaim")
+
+
+def find_skip_reason(old: JsonObject, mounted: Collection[tuple[str, str]] = ()) -> str:
+    """Return why the object does not belong in the output, or "". `mounted` comes from `find_mounted_objects`.
 
     Raises:
-        ValueError: The object has another kind or version, has no name, or has a field that should be a mapping and is
-            not.
+        ValueError: The object's metadata or status is not a mapping.
+    """
+    kind, metadata = old.get("kind"), _get_mapping(old, "metadata")
+    if not is_pool_object(old) and not _is_mountable(old):
+        return "it is not part of a pool"
+    if metadata.get("deletionTimestamp"):
+        return "it is being deleted"
+    if kind == "NodeClaim" and _get_mapping(old, "status").get("phase") in (ClaimPhase.FAILED, ClaimPhase.COMPLETED):
+        return "it has ended, and a new copy would power its machine on"
+    if kind == "ServiceAccount" and metadata.get("name") in PREVIOUS_OPERATOR_ACCOUNTS:
+        return "it belongs to the previous operator"
+    # An export of the operator's namespace also has its certificates and Helm releases, which Jobs must not read.
+    is_exported = "uid" in metadata
+    if _is_mountable(old) and is_exported and (kind, str(metadata.get("name"))) not in mounted:
+        return "no slot in the input uses it"
+    return ""
+
+
+def _is_mountable(old: JsonObject) -> bool:
+    return old.get("apiVersion") == "v1" and old.get("kind") in ("Secret", "ConfigMap", "ServiceAccount")
+
+
+def migrate_object(old: JsonObject, namespace: str = "") -> MigrationResult:
+    """Convert an object that has no `find_skip_reason`. Validating the values is left to the API server.
+
+    Args:
+        old: A Group, Node, NodeClaim, Secret, ConfigMap or ServiceAccount.
+        namespace: The new namespace. With "", only an object in the operator's default namespace is moved.
+
+    Raises:
+        ValueError: The object has another kind or version, has no name, or has a field of the wrong type.
     """
     kind = old.get("kind")
-    if old.get("apiVersion") != OLD_VERSION or kind not in {"Group", "Node"}:
-        raise ValueError(f"{old.get('apiVersion')} {kind} is not a Group or Node of {OLD_VERSION}")
+    if not is_pool_object(old) and not _is_mountable(old):
+        raise ValueError(f"{old.get('apiVersion')} {kind} is not part of a pool")
     notes: list[str] = []
     metadata = _migrate_metadata(_get_mapping(old, "metadata"), notes)
     notes.append(_set_namespace(metadata, namespace))
-    spec = _get_mapping(old, "spec")
-    if kind == "Node":
-        api_version = Node.resource.api_version
-        new_spec = _migrate_slot_spec(spec, metadata, notes)
+    if _is_mountable(old):
+        return MigrationResult({**old, "metadata": metadata}, tuple(notes))
+    spec, is_v1alpha1 = _get_mapping(old, "spec"), old["apiVersion"] == OLD_VERSION
+    if kind == "NodeClaim":
+        spec = _migrate_claim_spec(spec, notes)
+        if (phase := _get_mapping(old, "status").get("phase")) in (ClaimPhase.BOOTING, ClaimPhase.READY):
+            metadata.setdefault("annotations", {})[names.ANNOTATION_MIGRATED] = phase
+    elif kind == "Node":
+        if is_v1alpha1:
+            _rename_group_label(metadata, notes)
+        else:
+            metadata.setdefault("annotations", {})[names.ANNOTATION_MIGRATED] = "true"
+        spec = _migrate_slot_spec(spec, metadata["name"], notes)
+    elif is_v1alpha1:
+        spec = _migrate_group_spec(spec, metadata, notes)
     else:
-        api_version = Group.resource.api_version
-        new_spec = _migrate_group_spec(spec, metadata, notes)
+        spec = _keep_known_fields(spec, GroupSpec, "spec", notes)
     if old.get("status"):
         notes.append("status was removed, because the operator writes a new one")
-    body = {"apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": new_spec}
-    return MigrationResult(body, tuple(notes))
+    return MigrationResult({"apiVersion": _VERSION, "kind": kind, "metadata": metadata, "spec": spec}, tuple(notes))
 
 
 def _migrate_metadata(old: JsonObject, notes: list[str]) -> JsonObject:
@@ -89,29 +150,30 @@ def _migrate_metadata(old: JsonObject, notes: list[str]) -> JsonObject:
     for key in ("finalizers", "ownerReferences"):
         removed = metadata.pop(key, None)
         if removed:
-            notes.append(
-                f"metadata.{key} was removed, because the new operator does not clean up the entries of v1alpha1"
-            )
+            notes.append(f"metadata.{key} was removed, because its entries belong to the old object")
     for key in ("annotations", "labels"):
         if key in metadata:
             metadata[key] = dict(_get_mapping(metadata, key))  # A copy, so that later edits do not change `old`.
-    metadata.get("annotations", {}).pop(_LAST_APPLIED, None)
+    for key in _DROPPED_ANNOTATIONS:
+        metadata.get("annotations", {}).pop(key, None)
     if not metadata.get("annotations"):
         metadata.pop("annotations", None)
     return metadata
 
 
 def _set_namespace(metadata: JsonObject, namespace: str) -> str:
-    """Set the namespace if one is given, and return a note about it.
+    """Set the namespace if one is given or the old one is the operator's, and return a note about it.
 
     There is always a note, because an object in a namespace that the operator does not watch is silently ignored.
     """
     old_namespace = metadata.get("namespace")
+    if not namespace and old_namespace == names.DEFAULT_NAMESPACE:
+        namespace = POOLS_NAMESPACE
     if namespace:
         metadata["namespace"] = namespace
         note = f'metadata.namespace is "{namespace}"'
         if old_namespace not in {None, namespace}:
-            note += f' instead of "{old_namespace}", so copy the Secrets and ConfigMaps that the object uses'
+            note += f' instead of "{old_namespace}". The Secrets and ConfigMaps of a slot must move with it'
         return note
     if old_namespace:
         return (
@@ -124,24 +186,34 @@ def _set_namespace(metadata: JsonObject, namespace: str) -> str:
     )
 
 
-def _migrate_slot_spec(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObject:
-    """Return the new spec. Also renames the pool label in `metadata`."""
-    power_fields = ("powerState", "desiredPowerState")
-    notes.extend(_power_state_note(field, old[field], metadata["name"]) for field in power_fields if field in old)
+def _rename_group_label(metadata: JsonObject, notes: list[str]) -> None:
     labels = metadata.setdefault("labels", {})
-    group = labels.pop(_OLD_GROUP_LABEL, None)
+    group = labels.pop(names.LABEL_SHORT_GROUP, None)
     if group is not None:
         labels.setdefault(names.LABEL_GROUP, group)
         if labels[names.LABEL_GROUP] == group:
-            notes.append(f'label "{_OLD_GROUP_LABEL}" is now "{names.LABEL_GROUP}"')
+            notes.append(f'label "{names.LABEL_SHORT_GROUP}" is now "{names.LABEL_GROUP}"')
         else:
-            notes.append(f'label "{_OLD_GROUP_LABEL}: {group}" was removed in favor of "{names.LABEL_GROUP}"')
+            notes.append(f'label "{names.LABEL_SHORT_GROUP}: {group}" was removed in favor of "{names.LABEL_GROUP}"')
     if names.LABEL_GROUP not in labels:
         notes.append(f'the slot is in no pool. Set the label "{names.LABEL_GROUP}" to the name of a Group')
+
+
+def _migrate_claim_spec(old: JsonObject, notes: list[str]) -> JsonObject:
+    new = _keep_known_fields(old, NodeClaimSpec, "spec", notes)
+    if new.pop("deadlineAt", None):
+        notes.append("spec.deadlineAt was removed, because it may have passed when you apply the claim")
+    # The other fields identify the old slot.
+    return new | {"slotRef": {"name": _get_mapping(old, "slotRef").get("name")}}
+
+
+def _migrate_slot_spec(old: JsonObject, name: str, notes: list[str]) -> JsonObject:
+    power_fields = ("powerState", "desiredPowerState")
+    notes.extend(_power_state_note(field, old[field], name) for field in power_fields if field in old)
     new = _keep_known_fields(old, SlotSpec, "spec", notes, ignore=power_fields)
     if "pricing" in new:
         new["pricing"] = _keep_known_fields(_get_mapping(new, "pricing"), Pricing, "spec.pricing", notes)
-    for field in ("startupPodSpec", "shutdownPodSpec"):
+    for field in _POD_SPECS:
         if field in new:
             new[field] = _migrate_pod_spec(_get_mapping(new, field), f"spec.{field}", notes)
     return new
@@ -159,12 +231,20 @@ def _power_state_note(field: str, value: object, name: str) -> str:
 def _migrate_pod_spec(old: JsonObject, path: str, notes: list[str]) -> JsonObject:
     new = _keep_known_fields(old, MinimalPodSpec, path, notes)
     if "volumes" in new:
+        if not isinstance(new["volumes"], list):
+            raise ValueError(f"{path}.volumes is not a list")
         volumes = []
         for index, volume in enumerate(new["volumes"]):
             volume_path = f"{path}.volumes[{index}]"
             volumes.append(_keep_known_fields(_require_mapping(volume, volume_path), Volume, volume_path, notes))
         new["volumes"] = volumes
-    if "serviceAccount" in new:
+    if new.get("priorityClassName") == "system-node-critical":
+        new["priorityClassName"] = "system-cluster-critical"
+        notes.append(f'{path}.priorityClassName is now "system-cluster-critical", so it cannot preempt the operator')
+    if new.get("serviceAccount") in PREVIOUS_OPERATOR_ACCOUNTS:
+        account = new.pop("serviceAccount")
+        notes.append(f'{path}.serviceAccount "{account}" was removed, because it belongs to the previous operator')
+    elif "serviceAccount" in new:
         notes.append(
             f'{path}.serviceAccount "{new["serviceAccount"]}" was kept. To mount its token, add '
             f"--allowed-service-account={new['serviceAccount']} to the Helm value extraArgs"
@@ -216,82 +296,3 @@ def _require_mapping(value: object, path: str) -> JsonObject:
     if not isinstance(value, dict):
         raise ValueError(f"{path} is not a mapping")  # noqa: TRY004 - invalid input, not a programming error
     return value
-
-
-_DEFAULT_TIMEOUT_SECONDS: Final = 300
-"""How long a power script may run if its pod spec sets no `timeoutSeconds`."""
-_USES_API_SERVER: Final = re.compile(r"\b(kubectl|helm|flux|argocd)\b|kubernetes\.default|serviceaccount/token")
-_NEEDS_ROOT: Final = re.compile(
-    r"\b(apt-get|apt|apk|dnf|yum|sudo|chown|mount|modprobe|ether-wake|etherwake|tcpdump|nsenter|chroot)\b|/dev/|/var/lib/"
-)
-_NEEDS_HOME: Final = re.compile(
-    r"~/|\$\{?HOME\b|/root\b|\b(ssh|scp|sftp|ssh-keyscan|pip|npm|git|ansible(-playbook)?)\b"
-)
-_USES_PING: Final = re.compile(r"\bping\b")
-_DRIVER_PATTERNS: Final = {
-    "redfish": re.compile(r"redfish", re.IGNORECASE),
-    "ipmi": re.compile(r"\bipmi(tool|power)?\b"),
-    "amt": re.compile(r"\b(amttool|amtctrl)\b|:1699[23]\b"),
-    "wakeOnLan": re.compile(r"\b(wakeonlan|ether-?wake|wol)\b"),
-    "proxmox": re.compile(r"\bqm +(start|shutdown|stop)\b|api2/json"),
-    "mqtt": re.compile(r"\bmosquitto_pub\b"),
-    "snmp": re.compile(r"\bsnmpset\b"),
-    "talos": re.compile(r"\btalosctl\b"),
-    "plug": re.compile(r"/rpc/Switch\.Set|/relay/\d|/cm\?cmnd=|api/services/switch"),
-    "ssh": re.compile(r"\bssh\b"),
-}
-"""For each built-in driver, a pattern for scripts that it could replace. The first match is suggested."""
-_SLEEP_COMMAND: Final = re.compile(r"\bsleep +(\d{1,9})(m?)\b")
-"""Matches `sleep 30` and `sleep 5m`. The groups are the number and the optional unit."""
-
-
-def script_notes(pod: JsonObject) -> Iterator[str]:
-    """Yield a note for each difference from v1alpha1 that affects the pod's script.
-
-    This is a keyword search in the command, the arguments and the image name. Scripts inside the image are not
-    inspected.
-
-    Args:
-        pod: A MinimalPodSpec, as parsed from YAML.
-    """
-    script = " ".join(str(word) for field in ("command", "args") for word in _as_list(pod.get(field)))
-    script += " " + str(pod.get("image", ""))
-    driver = next((name for name, pattern in _DRIVER_PATTERNS.items() if pattern.search(script)), None)
-    if driver is not None:
-        yield f"`power.{driver}` can probably replace this script. See docs/guides/power/index.md"
-    yield "the script runs as user 65532 without capabilities, even if the image sets another user"
-    match = _NEEDS_ROOT.search(script)
-    if match:
-        yield f'"{match.group().strip()}" needs root, but the pod is not root. Do this in the image build instead'
-    if _USES_PING.search(script):
-        yield '"ping" often needs a raw socket, which the pod cannot open. Check a TCP port instead'
-    match = _NEEDS_HOME.search(script)
-    if match:
-        yield (
-            f'"{match.group().strip()}" needs a home directory, but user 65532 has no writable one. Set the '
-            "variable HOME to /tmp, and give ssh its files as options (-o UserKnownHostsFile=/tmp/known_hosts, -i PATH)"
-        )
-    if pod.get("timeoutSeconds") is None:
-        sleep_seconds = _total_sleep_seconds(script)
-        sleep_note = f", but sleeps for at least {sleep_seconds} s" if sleep_seconds >= _DEFAULT_TIMEOUT_SECONDS else ""
-        yield (f"the script times out after {_DEFAULT_TIMEOUT_SECONDS} s{sleep_note}. Set timeoutSeconds to allow more")
-    match = _USES_API_SERVER.search(script)
-    if match and not pod.get("serviceAccount"):
-        yield (
-            f'"{match.group().strip()}" needs the API server, but the pod gets no token. Set serviceAccount, '
-            "and add --allowed-service-account=NAME to the Helm value extraArgs"
-        )
-    elif match:
-        yield (
-            f'"{match.group().strip()}" authenticates as "{pod["serviceAccount"]}". The token is valid for the '
-            "script's timeout"
-        )
-
-
-def _total_sleep_seconds(script: str) -> int:
-    seconds_per_unit = {"": 1, "m": 60}
-    return sum(int(number) * seconds_per_unit[unit] for number, unit in _SLEEP_COMMAND.findall(script))
-
-
-def _as_list(value: object) -> list[object]:
-    return value if isinstance(value, list) else []

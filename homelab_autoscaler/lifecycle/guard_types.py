@@ -108,6 +108,10 @@ class OperatorState:
         """Return why a schedule releases this claim, or a new one for None. "" if none does."""
         return ""
 
+    def other_controller(self, _now: datetime, /) -> str | None:
+        """Return a message about a running controller of another project that acts on slots, or None."""
+        return None
+
     def denied_until(self, _snapshot: SlotSnapshot, /) -> datetime | None:
         """Return when a Job may be created again after the API server denied a request for the slot, or None."""
         return None

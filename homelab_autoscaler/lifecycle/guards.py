@@ -36,6 +36,7 @@ from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, n
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.takeover import TAKEOVER
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -119,6 +120,14 @@ def frozen(inputs: GuardInput) -> Blocked | None:
     """A freeze stops all power actions in a pool. Dry run is a freeze of every pool."""
     freeze = inputs.snapshot.freeze
     return Blocked.from_condition(conditions.frozen(freeze), freeze.until, Effect.PAUSE) if freeze else None
+
+
+def previous_controller(inputs: GuardInput) -> Blocked | None:
+    """Do nothing while the controller of homecluster-dev/homelab-autoscaler runs, or before a slot's takeover."""
+    message = inputs.operator.other_controller(inputs.snapshot.now)
+    if message is None and inputs.snapshot.needs_takeover:
+        message = "the slot is not taken over yet. Run `homelab-autoscaler doctor` for the next step"
+    return Blocked(TAKEOVER, message, inputs.after(inputs.settings.retry_interval), Effect.PAUSE) if message else None
 
 
 def api_denied(inputs: GuardInput) -> Blocked | None:
@@ -404,6 +413,7 @@ _TURN_GUARDS: Final = frozenset({claim_not_admitted, locked, startup_throttled, 
 STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
     reclaimed,
     invalid_slot,
+    previous_controller,
     no_longer_requested,
     claim_expired,
     never_powers_on,
@@ -422,6 +432,7 @@ STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
 SHUTDOWN_GUARDS: Final[tuple[Guard, ...]] = (
     reclaimed,
     invalid_slot,
+    previous_controller,
     no_longer_requested,
     still_requested,
     frozen,

@@ -81,6 +81,10 @@ class RunningOperatorState(OperatorState):
         """Evaluate the snapshot's schedules."""
         return self._deps.schedules.objection_to(snapshot, claim)
 
+    def other_controller(self, now: datetime, /) -> str | None:
+        """Read that controller's Lease."""
+        return self._deps.previous_controller.describe_active_controller(now)
+
     def denied_until(self, snapshot: SlotSnapshot, /) -> datetime | None:
         """Look up the denials that this process has seen."""
         return self._deps.denials.jobs_blocked_until(DenialKey(*snapshot.key), snapshot.now)

@@ -48,6 +48,7 @@ from homelab_autoscaler.slot.reclaim_request import (
     pending_reclaim_request,
     return_grace_end,
 )
+from homelab_autoscaler.slot.takeover import is_inherited_claim, is_inherited_slot
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job, NodeCondition
@@ -118,6 +119,11 @@ class SlotSnapshot:
             or self.orphaned_shutdown is not None
         )
         return not used
+
+    @property
+    def needs_takeover(self) -> bool:
+        """Whether the slot or one of its claims still has to be taken over from the previous controller."""
+        return is_inherited_slot(self.slot) or any(map(is_inherited_claim, self.claims))
 
     @property
     def unsupported_spec(self) -> str:

@@ -23,12 +23,13 @@ from homelab_autoscaler.cli.errors import CommandError, ExitCode
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.doctor import autoscaler, devices, pool
+from homelab_autoscaler.doctor import autoscaler, devices, migration, pool
 from homelab_autoscaler.doctor import cluster as installation
 from homelab_autoscaler.doctor.finding import CheckOutcome
 from homelab_autoscaler.doctor.state import DoctorTarget, list_in_pools, read_doctor_state
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
+from homelab_autoscaler.slot.takeover import is_inherited_slot
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 
 CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     installation.check_crds,
+    migration.check_migration,
     installation.check_operator,
     installation.check_webhook,
     installation.check_admission_policy,
@@ -110,10 +112,12 @@ def doctor(
             client, clock = cluster.client, cluster.clock
             target = DoctorTarget(tuple(cluster.namespaces()), operator_namespace, autoscaler_deployment)
             state = read_doctor_state(client, clock, target)
-            if probe and state.slots and not installation.is_operator_down(state):
+            # The operator runs no probe for a slot before its takeover.
+            probed = [slot for slot in state.slots if not is_inherited_slot(slot)]
+            if probe and probed and not installation.is_operator_down(state):
                 if sys.stderr.isatty():
                     typer.echo(f"Probing machines (up to {PROBE_TIMEOUT:.0f}s)...", err=True)
-                state = replace(state, probes=probe_in_all_namespaces(client, clock, state.slots))
+                state = replace(state, probes=probe_in_all_namespaces(client, clock, probed))
                 state = replace(state, slots=list_in_pools(client, Node, target))  # A probe can verify a meter.
             if check_mac:
                 slots = [slot for slot in state.slots if uses_wake_on_lan(slot)]

@@ -20,7 +20,7 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.lookup import find_operator_nodes
 from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
 from homelab_autoscaler.install.agent import IMAGE, agent_objects, agent_teardown_script
-from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object
+from homelab_autoscaler.install.migrate import find_mounted_objects, find_skip_reason, is_pool_object, migrate_object
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.pool import exclusion_reason, group_manifest, pool_warnings, slot_manifest, slot_name
 from homelab_autoscaler.install.power_method import PowerMethod
@@ -34,7 +34,7 @@ from homelab_autoscaler.install.roles import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Collection, Iterable, Iterator
 
     from homelab_api.meta import JsonObject
 
@@ -206,33 +206,51 @@ FilesArgument = Annotated[list[str] | None, typer.Argument(metavar="[FILE]...", 
 def migrate(
     files: FilesArgument = None,
     namespace: Annotated[
-        str, typer.Option("--namespace", "-n", help="Namespace of the converted objects.", show_default="unchanged")
+        str,
+        typer.Option(
+            "--namespace",
+            "-n",
+            help="Namespace of the converted objects.",
+            show_default=f"{POOLS_NAMESPACE} for objects in {names.DEFAULT_NAMESPACE}, otherwise unchanged",
+        ),
     ] = "",
 ) -> None:
-    """Convert v1alpha1 Groups and Nodes to v2alpha1 and print them.
+    """Convert the manifests of homecluster-dev/homelab-autoscaler and print them.
 
-    Dropped fields and anything that needs your review are listed on stderr. Other kinds and YAML comments are not kept.
+    The input can have Groups, Nodes and NodeClaims of v1alpha1 or v2alpha1, and their Secrets, ConfigMaps and
+    ServiceAccounts. Objects leave the operator's namespace, and Jobs no longer use its ServiceAccount. Dropped objects
+    and fields, and anything that needs your review, are listed on stderr. YAML comments are not kept.
 
     Examples:
         # Convert a file
         homelab-autoscaler manifests migrate old.yaml > new.yaml
     """
-    converted = []
-    for location, document in read_documents(files or ["-"]):
-        if document.get("apiVersion") != OLD_VERSION:
-            continue
+    documents = list(read_documents(files or ["-"]))
+    pool_objects = list(_convert((entry for entry in documents if is_pool_object(entry[1])), namespace))
+    mounted = find_mounted_objects(pool_objects)
+    others = list(_convert((entry for entry in documents if not is_pool_object(entry[1])), namespace, mounted))
+    if not pool_objects and not others:
+        raise UsageError("the input has no Group, Node or NodeClaim, so there is nothing to convert")
+    # The validating webhook rejects a claim whose slot does not exist yet.
+    pool_objects.sort(key=lambda body: body["kind"] == "NodeClaim")
+    typer.echo(as_yaml([*others, *pool_objects]), nl=False)
+
+
+def _convert(
+    documents: Iterable[tuple[str, JsonObject]], namespace: str, mounted: Collection[tuple[str, str]] = ()
+) -> Iterator[JsonObject]:
+    """Yield the converted objects, and print the notes."""
+    for location, document in documents:
         try:
-            result = migrate_object(document, namespace)
+            skip_reason = find_skip_reason(document, mounted)
+            result = None if skip_reason else migrate_object(document, namespace)
         except ValueError as error:
             raise UsageError(f"{location}: {error}") from error
-        converted.append(result.body)
-        for note in result.notes:
-            typer.echo(f"{result.body['kind']} {result.body['metadata']['name']}: {note}", err=True)
-    if not converted:
-        raise UsageError(
-            f"the input has no Group or Node with apiVersion {OLD_VERSION}, so there is nothing to convert"
-        )
-    typer.echo(as_yaml(converted), nl=False)
+        name = (document.get("metadata") or {}).get("name", f"in {location}")
+        for note in result.notes if result else [f"skipped, because {skip_reason}"]:
+            typer.echo(f"{document.get('kind')} {name}: {note}", err=True)
+        if result:
+            yield result.body
 
 
 @app.command()

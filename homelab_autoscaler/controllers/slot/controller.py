@@ -28,6 +28,7 @@ from homelab_autoscaler.controllers.slot import (
     power_on,
     progress,
     status,
+    takeover,
 )
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, MIN_REQUEUE_SECONDS, StepResult
@@ -104,6 +105,12 @@ class SlotReconciler:
         if snapshot is None:
             return Result() if deps.options.dry_run else finalizer.delete_orphaned_reclaim(deps, request)
         snapshot = _with_fallback_group(snapshot) if snapshot.slot.deleting else snapshot
+        if snapshot.needs_takeover:
+            return self._requeue(snapshot, takeover.take_over(deps, snapshot))
+        return self._reconcile_slot(snapshot)
+
+    def _reconcile_slot(self, snapshot: SlotSnapshot) -> Result:
+        deps = self._deps
         if pause_drain(deps, snapshot):
             return Result(requeue_after=deps.settings.requeue_delay)
         if snapshot.dry_run:

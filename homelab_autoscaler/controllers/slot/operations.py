@@ -208,7 +208,7 @@ def _act_instead_of_shutdown(deps: ControllerDependencies, ctx: TransitionContex
     if blocked.reason == conditions.STILL_REQUESTED:
         hand_over(deps, ctx.snapshot)
     if blocked.reason == ADOPTING:
-        return _adopt(deps, ctx.snapshot)
+        return adopt(deps, ctx.snapshot)
     if blocked.reason == KEPT_ON:
         return power_on.keep_on(deps, ctx, blocked.until)
     if blocked.reason == POWERED_ON_BY_OWNER:
@@ -238,8 +238,8 @@ def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job)
     return is_suspended and deps.locks.conflict(uncached.slot) is None
 
 
-def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Create a claim for a running machine whose slot was never used."""
+def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Create a claim for a running machine that has none."""
     if snapshot.power is PowerState.OFF:
         # The kubelet runs, but the node is not Ready. That counts as off, so a claim would send a power-on command.
         return CONTINUE

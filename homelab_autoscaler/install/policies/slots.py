@@ -21,6 +21,22 @@ from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
 SLOT_POLICY_NAME: Final = f"{MANAGER}-slot-annotations"
 
 
+def operator_namespace_policy(install: InstallNamespaces) -> Policy:
+    """Return the policy that rejects new pools in the operator's namespace. Existing ones can still be moved away."""
+    return Policy(
+        name=f"{MANAGER}-operator-namespace",
+        rules=[resource_rule(names.GROUP, "groups", "nodes", "nodeclaims", operations=["CREATE"])],
+        validations=[
+            require(
+                f"request.namespace != '{install.manager}'",
+                f'metadata.namespace cannot be "{install.manager}", because power Jobs could read the Secrets of the '
+                "operator there. Use the namespace of the Helm value pools.namespace, or convert the file with "
+                "`homelab-autoscaler manifests migrate`",
+            )
+        ],
+    )
+
+
 def slot_annotations_policy(install: InstallNamespaces) -> Policy:
     """Return the policy, which applies in all namespaces."""
     return Policy(

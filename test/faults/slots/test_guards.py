@@ -11,6 +11,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from upstream.homelab_state import hold_lease
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import job_commands
@@ -184,6 +185,18 @@ def check_api_denied(cluster, operation):
     )
     cluster.run(2)
     assert len(created_jobs(cluster, operation)) == 1, "only the denied Job"
+
+
+def check_previous_controller(cluster, operation):
+    """No Job is created while the controller of homecluster-dev/homelab-autoscaler holds its Lease."""
+    trigger = prepare_operation(cluster, operation)
+    hold_lease(cluster.client, cluster.clock.now(), seconds=60)
+    cluster.run(6)
+    trigger()
+    cluster.run(30)
+    assert not created_jobs(cluster, operation)
+    assert "controller is still running" in waiting_text(cluster, cluster.slot())
+    cluster.until("the Job is created", lambda: created_jobs(cluster, operation), within=90)
 
 
 def check_locked(cluster, operation):
@@ -432,6 +445,7 @@ SCENARIOS = {
     guards.invalid_slot: check_invalid_slot,
     guards.shared_device: check_shared_device,
     guards.no_longer_requested: check_no_longer_requested,
+    guards.previous_controller: check_previous_controller,
     guards.frozen: check_frozen,
     guards.api_denied: check_api_denied,
     guards.locked: check_locked,

@@ -146,8 +146,8 @@ def test_group_spec_name_that_differs_from_object_name_gets_note():
 @pytest.mark.parametrize(
     ("body", "message"),
     [
-        ({"apiVersion": "v1", "kind": "Node"}, "v1 Node is not a Group or Node of infra.homecluster.dev/v1alpha1"),
-        ({"apiVersion": OLD_VERSION, "kind": "Rack"}, "Rack is not a Group or Node"),
+        ({"apiVersion": "v1", "kind": "Node"}, "v1 Node is not part of a pool"),
+        ({"apiVersion": OLD_VERSION, "kind": "Rack"}, "Rack is not part of a pool"),
         (old_node({}), "metadata.name is missing"),
         (old_node({"name": 7}), "metadata.name is missing"),
         (old_node() | {"spec": ["x"]}, "spec is not a mapping"),

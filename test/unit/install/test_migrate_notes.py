@@ -2,7 +2,8 @@
 
 import pytest
 
-from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object, script_notes
+from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object
+from homelab_autoscaler.install.script_notes import script_notes
 
 
 def notes(command, **fields):

@@ -1,0 +1,171 @@
+"""Takes over a slot and its claims from homecluster-dev/homelab-autoscaler without a power command.
+
+Nothing else acts on the slot or its claims until the takeover is done. Each reconcile makes the first write that is
+still missing, so a crash resumes at the same point. The writes that end the takeover come last. A step goes on only
+when the cache shows its result, so that the decision table cannot see a running machine without its claim afterwards.
+See docs/design/takeover.md.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
+from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.controllers.slot import operations
+from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
+from homelab_autoscaler.controllers.slot.status import find_error
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.job_identity import identify_job, job_type
+from homelab_autoscaler.slot.takeover import TAKEOVER, is_inherited_claim, is_inherited_slot
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+
+def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Make the next write of the takeover, or report why it has to wait.
+
+    Raises:
+        ConflictError: An object has changed since it was read.
+    """
+    slot = snapshot.slot
+    if reason := _describe_wait(deps, snapshot):
+        message = f"the slot is not taken over yet: {reason}"
+        deps.slot_conditions.set(slot, new_condition(SlotCondition.WAITING, True, TAKEOVER, message))
+        return StepResult(deps.after_retry_interval(snapshot.now))
+    _adopt_cordon(deps, snapshot)
+    if any(_update_claim(deps, snapshot, claim) for claim in snapshot.claims):
+        return stop_and_requeue(deps, snapshot)
+    if _is_unclaimed(deps, snapshot) and snapshot.power is PowerState.ON:
+        return operations.adopt(deps, snapshot)
+    if inherited := next(filter(is_inherited_claim, snapshot.claims), None):
+        replace_finalizer(deps, inherited)
+    elif is_inherited_slot(slot):
+        status = {"observedGeneration": slot.metadata.generation, "conditions": None}
+        deps.client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
+        message = "took over the slot from homecluster-dev/homelab-autoscaler"
+        deps.recorder.event(slot, "Normal", events.TAKEN_OVER, message)
+    return stop_and_requeue(deps, snapshot)
+
+
+def replace_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """Remove the previous controller's finalizer. A claim that requests its machine gets the operator's instead."""
+    finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_PREVIOUS_CONTROLLER]
+    if claim.wants_machine and not claim.committed:
+        finalizers.append(names.FINALIZER_MACHINE)
+    metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": finalizers or None}
+    deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+
+
+def _describe_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
+    """Return why the takeover has to wait, or ""."""
+    if message := deps.previous_controller.describe_active_controller(snapshot.now):
+        return message
+    # An invalid slot cannot be shut down, so the operator's finalizers would only keep it from being moved.
+    if not snapshot.slot.deleting and (error := find_error(deps, snapshot)):
+        return error.message
+    if snapshot.dry_run:
+        return "the operator is in dry-run mode. The takeover will not power the machine on or off"
+    for job in snapshot.unfinished_jobs():
+        if (identity := identify_job(job)) is not None and not identity.from_env:
+            return f"its Job is still running. If it is stuck, run `kubectl delete job -n {job.namespace} {job.name}`"
+    describe = _describe_adoption_wait if snapshot.power is PowerState.ON else _describe_possible_boot
+    return describe(deps, snapshot) if _is_unclaimed(deps, snapshot) else ""
+
+
+def _describe_possible_boot(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
+    """Return why an unclaimed machine may soon be on and need a claim, or ""."""
+    if snapshot.is_kubelet_running:
+        return f"the machine is running, but node {snapshot.node_name} is not Ready"
+    last_job = max(snapshot.jobs, key=lambda job: job_ended_at(job) or snapshot.now, default=None)
+    if last_job is None or job_type(last_job) != names.JOB_TYPE_STARTUP:
+        return ""
+    until = (job_ended_at(last_job) or snapshot.now) + timedelta(seconds=deps.settings.boot_budget)
+    return f"the machine may be booting until {format_time(until)}" if snapshot.now < until else ""
+
+
+def _describe_adoption_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
+    """Return why it is too early to claim an unclaimed machine that is on, or ""."""
+    slot, settings = snapshot.slot, deps.settings
+    if settle_until := snapshot.settle_until():
+        return f"the machine may be shutting down until {format_time(settle_until)}"
+    if lock_error := deps.locks.conflict(slot):
+        return str(lock_error)
+    until = (slot.metadata.creation_timestamp or snapshot.now) + timedelta(seconds=settings.never_used_wait)
+    if names.ANNOTATION_MIGRATED in slot.metadata.annotations and snapshot.now < until:
+        return f"the machine is on, and gets a new claim at {format_time(until)} unless its claim is applied first"
+    return ""
+
+
+def _is_unclaimed(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine would be powered off after the takeover, although no user has asked this operator."""
+    if snapshot.slot.deleting or snapshot.is_reclaimed or deps.protection_reason(snapshot):
+        return False
+    return not any(claim.wants_machine or claim.committed for claim in snapshot.claims)
+
+
+def _update_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Make the next write that gives the claim the state of one of the operator's own. Return True if there was one."""
+    writer = deps.claim_status
+    if claim.committed or not claim.active:
+        return False
+    if claim.deleting:
+        # The shutdown is not continued. An active claim would keep the machine from getting a new one.
+        writer.transition(claim, ClaimPhase.COMPLETED, end_reason(claim), "the takeover cancelled the shutdown")
+        return True
+    window = boot_window(claim, snapshot.slot, deps.settings)
+    deadline = claim.spec.deadline_at
+    if claim.is_starting_up and deadline is not None and deadline < snapshot.now + window / 2:
+        writer.set_deadline(claim, snapshot.now + window)
+        return True
+    if not _was_started(snapshot, claim):
+        return False
+    if claim.phase is ClaimPhase.PENDING:
+        if _was_ready(claim):
+            writer.transition(claim, ClaimPhase.READY, Reason.MACHINE_ADOPTED)
+        else:
+            writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+        return True
+    if claim.status.power_requested_at is None:
+        # The startup's timeouts begin now. `powerRequestedAt` prevents a second power-on command.
+        now = format_time(snapshot.now)
+        status = {"startedAt": now, "powerRequestedAt": now, "attempt": max(claim.status.attempt, 1)}
+        ready = {"readyAt": now, "nodeName": snapshot.node_name} if claim.phase is ClaimPhase.READY else {}
+        deps.client.patch_status(claim, status | ready, resource_version=claim.metadata.resource_version)
+    else:
+        replace_finalizer(deps, claim)
+    return True
+
+
+def _was_ready(claim: NodeClaim) -> bool:
+    return ClaimPhase.READY in (claim.phase, claim.metadata.annotations.get(names.ANNOTATION_MIGRATED))
+
+
+def _was_started(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the previous controller has run a startup Job for the claim. It may not have recorded the Job."""
+    if is_inherited_claim(claim) or claim.phase is not ClaimPhase.PENDING:
+        return True
+    created = claim.metadata.creation_timestamp or snapshot.now
+    startups = (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and job.succeeded)
+    return any((job.metadata.creation_timestamp or created) >= created for job in startups)
+
+
+def _adopt_cordon(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+    """Record the cordon of an earlier shutdown as the operator's, so that the readiness gate removes it."""
+    node, claim = snapshot.node, snapshot.owning_claim
+    if node is None or not node.spec.unschedulable or names.ANNOTATION_CORDONED_BY in node.metadata.annotations:
+        return
+    if claim is not None and claim.wants_machine and _was_ready(claim):
+        return  # The previous controller has uncordoned this node, so the cordon is a user's.
+    _, error = deps.node_writer.try_apply(node, {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}}})
+    if error is not None and not error.refused:
+        raise error

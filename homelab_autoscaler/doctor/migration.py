@@ -1,0 +1,49 @@
+"""Checks for the remains of homecluster-dev/homelab-autoscaler, and names the next step of the migration."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import sanitize_message
+from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
+from homelab_autoscaler.doctor.state import PREVIOUS_WEBHOOK
+from homelab_autoscaler.slot.takeover import MOVE_HINT, is_inherited_slot, takeover_wait
+from homelab_autoscaler.views.snapshot import is_unreconciled
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.doctor.state import DoctorState
+
+_CHECK: Final = DoctorCheck.MIGRATION
+
+
+def check_migration(state: DoctorState) -> Iterator[Finding]:
+    """Report each unfinished step. A cluster without one gets no finding, because most never ran that project."""
+    if state.previous_controller:
+        yield _CHECK.failed(
+            f"No machine is powered on or off, because {sanitize_message(state.previous_controller)}.",
+            fix="Scale the Deployment homelab-autoscaler-controller-manager to 0 replicas, or delete it.",
+        )
+    if state.has_previous_webhook:
+        yield _CHECK.failed(
+            "The webhook of homecluster-dev/homelab-autoscaler is still registered. Without its controller, it blocks "
+            "changes to slots and claims.",
+            fix=f"Run `kubectl delete validatingwebhookconfiguration {PREVIOUS_WEBHOOK}`.",
+        )
+    if misplaced := [slot for slot in state.slots if must_move(state, slot)]:
+        listed = ", ".join(slot.name for slot in misplaced)
+        message = f"The operator does not manage machines in its own namespace {misplaced[0].namespace}: {listed}."
+        yield _CHECK.failed(message, fix=MOVE_HINT)
+    for slot in state.slots:
+        if slot not in misplaced and (message := takeover_wait(slot)):
+            fix = "The operator takes the slot over when this is resolved. Until then, its machine stays as it is."
+            yield _CHECK.warning(f"{message[:1].upper()}{message[1:]}.", state.name_of(slot), fix=fix)
+
+
+def must_move(state: DoctorState, slot: Node) -> bool:
+    """Return whether the slot is in the operator's namespace, and the operator has never managed it."""
+    is_unmanaged = is_inherited_slot(slot) or is_unreconciled(slot)
+    return is_unmanaged and slot.namespace == (state.target.operator_namespace or names.DEFAULT_NAMESPACE)
