@@ -93,6 +93,7 @@ nav:
           - guides/kustomize.md
           - guides/migrate-to-helm.md
           - guides/migrate-from-5-spot.md
+          - guides/migrate-from-homelab-autoscaler.md
           - guides/image.md
           - guides/maintenance.md
           - guides/upgrade.md
@@ -134,6 +135,7 @@ nav:
       - design/power-drivers.md
       - design/remembered-nodes.md
       - design/node-protection.md
+      - design/takeover.md
       - design/provider.md
       - design/energy.md
       - design/runtime.md

@@ -121,6 +121,10 @@ class InstalledCluster(HarnessCluster):
     def create_prerequisites(self) -> None:
         """Create the BMC Secret and the Pod object that represents the operator's process."""
         self.create_bmc_secret(POOLS_NAMESPACE)
+        self.create_manager_pod()
+
+    def create_manager_pod(self) -> None:
+        """Create the Pod object that represents the operator's process."""
         pod = {
             "metadata": {
                 "name": MANAGER_POD,
