@@ -23,6 +23,7 @@ from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from harness.scenarios.takeover import TAKEOVER_SCENARIOS
 from virtual.runner import VirtualRunner
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
@@ -112,9 +113,9 @@ def test_crash_during_power_driver_job_gives_same_result_as_clean_run(scenario, 
     assert failures(runner, scenario, baseline, candidate_plans(baseline, scenario, [fault]), concurrency=1) == []
 
 
-@pytest.mark.parametrize("scenario", [*SLEEP_SCENARIOS, *MANUAL_POWER_ON_SCENARIOS], ids=str)
+@pytest.mark.parametrize("scenario", [*SLEEP_SCENARIOS, *MANUAL_POWER_ON_SCENARIOS, *TAKEOVER_SCENARIOS], ids=str)
 @pytest.mark.matrix
-def test_fault_during_suspend_or_manual_power_on_gives_same_result_as_clean_run(scenario):
+def test_fault_during_suspend_manual_power_on_or_takeover_gives_same_result_as_clean_run(scenario):
     assert (
         run_three_plans(
             scenario,

@@ -41,6 +41,7 @@ from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from harness.scenarios.takeover import TAKEOVER_SCENARIOS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -56,6 +57,7 @@ ALL_SCENARIOS = (
     *SCHEDULE_SCENARIOS,
     *RECLAIM_SCENARIOS,
     *MANUAL_POWER_ON_SCENARIOS,
+    *TAKEOVER_SCENARIOS,
     *CAPI_SCENARIOS,
 )
 _runner: ScenarioRunner | None = None
