@@ -735,6 +735,48 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: homelab-autoscaler-operator-namespace
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - infra.homecluster.dev
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      resources:
+      - groups
+      - nodes
+      - nodeclaims
+      scope: '*'
+  validations:
+  - expression: request.namespace != 'homelab-autoscaler-system'
+    message: metadata.namespace cannot be "homelab-autoscaler-system", because power Jobs could read the Secrets
+      of the operator there. Use the namespace of the Helm value pools.namespace, or convert the file with `homelab-autoscaler
+      manifests migrate`
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-operator-namespace
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-operator-namespace
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: homelab-autoscaler-reserved-keys
   labels:
     app.kubernetes.io/name: homelab-autoscaler

@@ -1077,6 +1077,38 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-operator-namespace
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+        resources:
+          - groups
+          - nodes
+          - nodeclaims
+        scope: '*'
+  validations:
+    - expression: 'request.namespace != ''{{ .Release.Namespace }}'''
+      message: 'metadata.namespace cannot be "{{ .Release.Namespace }}", because power Jobs could read the Secrets of the operator there. Use the namespace of the Helm value pools.namespace, or convert the file with `homelab-autoscaler manifests migrate`'
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-operator-nodes
 spec:
   failurePolicy: Fail
@@ -1905,6 +1937,20 @@ metadata:
   name: homelab-autoscaler-operator-names
 spec:
   policyName: homelab-autoscaler-operator-names
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-namespace
+spec:
+  policyName: homelab-autoscaler-operator-namespace
   validationActions:
     - Deny
 ---

@@ -118,6 +118,11 @@ def _stays_on_for_person(slot: str, state: ReplayState) -> bool:
     return is_manual and (PowerOnState.BY_OWNER in record or PowerOnState.BY_USER in record)
 
 
+def _is_previous_controllers(claim: JsonObject) -> bool:
+    """Return whether the claim is not taken over from homecluster-dev/homelab-autoscaler yet."""
+    return names.FINALIZER_PREVIOUS_CONTROLLER in claim["metadata"].get("finalizers", ())
+
+
 class ValidPhaseTransitions(Monitor):
     """Claims make only valid phase transitions, terminal phases are final, and only the operator changes phases."""
 
@@ -131,7 +136,7 @@ class ValidPhaseTransitions(Monitor):
             return
         if new_phase not in _VALID_TRANSITIONS.get(old_phase, set()):
             yield f"claim {entry.name} moved from {old_phase or 'pending'} to {new_phase or 'nothing'}"
-        if not state.author(entry):
+        if not state.author(entry) and not _is_previous_controllers(entry.after):
             yield f"another client moved claim {entry.name} to {new_phase}"
 
 
@@ -142,6 +147,8 @@ class ReadyOrEndedInTime(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if not isinstance(entry, ObjectChange) or entry.kind != "claim" or entry.before is None:
+            return
+        if _is_previous_controllers(entry.before):
             return
         if self._is_overdue(entry.before, entry.at, state) and entry.after is not None and not is_starting(entry.after):
             yield f"claim {entry.name} was {phase(entry.before) or 'pending'} past its deadline"
