@@ -174,6 +174,13 @@ class ClaimStatusWriter:
             claim, fields, [new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)]
         )
 
+    def record_inherited_startup(self, claim: NodeClaim, node_name: str) -> None:
+        """Record a startup by the previous controller, so that no second power-on is sent. Its timeouts begin now."""
+        now = format_time(self._clock.now())
+        fields = {"startedAt": now, "powerRequestedAt": now, "attempt": max(claim.status.attempt, 1)}
+        ready = {"readyAt": now, "nodeName": node_name} if claim.phase is ClaimPhase.READY else {}
+        self._write(claim, fields | ready)
+
     def reset_startup(self, claim: NodeClaim, message: str) -> None:
         """Record that the startup Job was removed before it ran, so that the startup can be retried.
 

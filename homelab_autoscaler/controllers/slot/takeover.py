@@ -136,11 +136,7 @@ def _update_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: N
             writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
         return True
     if claim.status.power_requested_at is None:
-        # The startup's timeouts begin now. `powerRequestedAt` prevents a second power-on command.
-        now = format_time(snapshot.now)
-        status = {"startedAt": now, "powerRequestedAt": now, "attempt": max(claim.status.attempt, 1)}
-        ready = {"readyAt": now, "nodeName": snapshot.node_name} if claim.phase is ClaimPhase.READY else {}
-        deps.client.patch_status(claim, status | ready, resource_version=claim.metadata.resource_version)
+        writer.record_inherited_startup(claim, snapshot.node_name)
     else:
         replace_finalizer(deps, claim)
     return True

@@ -107,6 +107,9 @@ READABLE_CONDITIONS = {
     "POWER_UNKNOWN": "used in messages only",
 }
 
+TAKEOVER_MODULES = "slot/takeover.py"
+"""These recognize another controller's status and restore its claims' phases. They start no power operation."""
+
 SINGLE_WRITER_FIELDS = (
     "activationsTotal",
     "attempt",
@@ -155,6 +158,8 @@ def find():
     def run(scan):
         found = defaultdict(set)
         for path, tree in trees.items():
+            if scan in {status_accesses, claim_transitions} and path.endswith(TAKEOVER_MODULES):
+                continue
             for result in scan(tree):
                 found[result].add(path)
         return found

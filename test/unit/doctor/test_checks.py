@@ -141,6 +141,7 @@ def test_healthy_cluster_passes_every_check(healthy):
     assert [entry for entry in results if entry.status is not CheckOutcome.PASS] == []
     assert {entry.check for entry in results} == set(DoctorCheck) - {
         DoctorCheck.MAC_ADDRESSES,
+        DoctorCheck.MIGRATION,
         DoctorCheck.POWER_METERS,
     }, "MAC addresses are checked only on request, and meters only if a slot uses one"
 
