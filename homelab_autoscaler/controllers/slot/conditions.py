@@ -328,14 +328,15 @@ class SlotConditionWriter:
         self._client = client
         self._clock = clock
 
-    def set(self, slot: Node, change: Condition) -> None:
-        """Merge one condition into the slot's status.
+    def set(self, slot: Node, *changes: Condition, drop: Sequence[str] = ()) -> None:
+        """Merge conditions into the slot's status, and remove those whose type is in `drop`.
 
         Raises:
             ConflictError: The slot has changed since it was read.
         """
-        publish_condition_warnings(self._events, slot, [change])
-        self._write(slot, merge_conditions(slot.status.conditions, [change], self._clock.now()))
+        publish_condition_warnings(self._events, slot, changes)
+        kept = without_conditions(slot.status.conditions, *drop)
+        self._write(slot, merge_conditions(kept, changes, self._clock.now()))
 
     def remove(self, slot: Node, condition_type: SlotCondition) -> None:
         """Remove one condition from the slot's status. Raises the same errors as `set`."""

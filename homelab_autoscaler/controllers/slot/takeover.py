@@ -9,7 +9,7 @@ See docs/design/takeover.md.
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
+_ERROR_CONDITIONS: Final = (SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP)
+
 
 def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Make the next write of the takeover, or report why it has to wait.
@@ -38,9 +40,12 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
         ConflictError: An object has changed since it was read.
     """
     slot = snapshot.slot
-    if reason := _describe_wait(deps, snapshot):
-        message = f"the slot is not taken over yet: {reason}"
-        deps.slot_conditions.set(slot, new_condition(SlotCondition.WAITING, True, TAKEOVER, message))
+    # An invalid slot cannot be shut down, so the operator's finalizers would only keep it from being moved.
+    error = None if slot.deleting else find_error(deps, snapshot)
+    if reason := error.message if error else _describe_wait(deps, snapshot):
+        waiting = new_condition(SlotCondition.WAITING, True, TAKEOVER, f"the slot is not taken over yet: {reason}")
+        solved = [kind for kind in _ERROR_CONDITIONS if error is None or kind != error.type]
+        deps.slot_conditions.set(slot, *filter(None, (waiting, error)), drop=solved)
         return StepResult(deps.after_retry_interval(snapshot.now))
     _adopt_cordon(deps, snapshot)
     if any(_update_claim(deps, snapshot, claim) for claim in snapshot.claims):
@@ -70,9 +75,6 @@ def _describe_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
     """Return why the takeover has to wait, or ""."""
     if message := deps.previous_controller.describe_active_controller(snapshot.now):
         return message
-    # An invalid slot cannot be shut down, so the operator's finalizers would only keep it from being moved.
-    if not snapshot.slot.deleting and (error := find_error(deps, snapshot)):
-        return error.message
     if snapshot.dry_run:
         return "the operator is in dry-run mode. The takeover will not power the machine on or off"
     for job in snapshot.unfinished_jobs():

@@ -1,6 +1,7 @@
 """Taking over from homecluster-dev/homelab-autoscaler sends no power command, and leaves slots that work normally."""
 
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 import yaml
@@ -10,7 +11,8 @@ from virtual.cluster import NAMESPACE, VirtualCluster
 
 from homelab_api import names
 from homelab_api.core import Job
-from homelab_api.v2alpha1 import Call, Node, NodeClaim
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.commands.manifests import app
 from homelab_autoscaler.runtime import MergePatch
 
@@ -145,7 +147,7 @@ def waiting_message(cluster):
     return cluster.condition(cluster.slot(), "Waiting").message
 
 
-@pytest.mark.matrix(short=3)
+@pytest.mark.matrix(short=2)
 @pytest.mark.parametrize("state", ON, ids=lambda state: state.__name__)
 def test_running_machine_stays_on_until_its_claim_is_deleted(cluster, state):
     inherited = state(cluster)
@@ -161,7 +163,7 @@ def test_running_machine_stays_on_until_its_claim_is_deleted(cluster, state):
     assert cluster.commands() == [*commands, "off"]
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.parametrize("state", OFF, ids=lambda state: state.__name__)
 def test_machine_that_is_off_stays_off_until_the_next_scale_up(cluster, state):
     state(cluster)
@@ -176,6 +178,24 @@ def test_pending_claim_with_old_deadline_gets_its_machine(cluster):
     claim = powered_off(cluster, "pending").claim("pending")
     cluster.start()
     cluster.until("the claim is ready", lambda: cluster.phase(claim) == "ready", within=300)
+
+
+@pytest.mark.exhaustive
+def test_frozen_pool_is_taken_over_and_stays_on_after_the_freeze(cluster):
+    draining(cluster)
+    until = format_time(cluster.clock.now() + timedelta(minutes=8))
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    take_over(cluster)
+    assert [claim.phase for claim in cluster.claims()] == ["ready"]
+
+
+@pytest.mark.exhaustive
+def test_reclaim_before_the_takeover_ends_the_claim_without_a_shutdown(cluster):
+    claim = ready(cluster)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    cluster.start()
+    cluster.run(300)
+    assert (cluster.reason(claim), cluster.commands()) == ("EmergencyReclaim", [])
 
 
 def test_cordon_of_a_ready_claims_node_stays_the_users(cluster):
@@ -226,6 +246,7 @@ def test_slot_with_the_previous_service_account_waits_and_can_be_deleted(cluster
     cluster.start()
     cluster.run(60)
     assert "manifests migrate" in waiting_message(cluster)
+    assert cluster.condition(cluster.slot(), "InvalidSlot").reason == "PodNotAllowed"
     cluster.client.delete(Node, "m", NAMESPACE)
     cluster.until("the claim is gone", lambda: not cluster.claims(), within=60)
     assert cluster.commands() == []
