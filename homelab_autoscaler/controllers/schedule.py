@@ -27,6 +27,7 @@ from homelab_api.fivespot.v1beta1 import (
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import schedule_denial_key
 from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
+from homelab_autoscaler.controllers.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
@@ -43,6 +44,7 @@ from homelab_autoscaler.runtime import (
 from homelab_autoscaler.runtime.controller.predicate import annotations_changed
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
+from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS, NodeCluster
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
 from homelab_autoscaler.schedule.grace import drain_timeout
@@ -63,7 +65,9 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.runtime import Reconciler
     from homelab_autoscaler.schedule.backend.base import ScheduleBackend
+    from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
     from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
 
 _CLOSING_NOTICE: Final = timedelta(minutes=10)
@@ -72,7 +76,10 @@ _GRACE_POLL_INTERVAL: Final = timedelta(seconds=5)
 """How often to check whether the node is empty, which ends the grace period. Pods are not watched."""
 _WARNING_DEDUPE_SECONDS: Final = 86400.0
 """The same warning event is published at most once a day."""
-_WARNING_REASONS: Final = frozenset({MachineReason.DRAIN_TIMED_OUT, MachineReason.TAINT_OWNERSHIP_CONFLICT})
+_WARNING_REASONS: Final = CLUSTER_PROBLEM_REASONS | {
+    MachineReason.DRAIN_TIMED_OUT,
+    MachineReason.TAINT_OWNERSHIP_CONFLICT,
+}
 _EXPECTED_PROVIDER_REASONS: Final = frozenset({MachineReason.RESOLVED, MachineReason.PROVIDER_OUTDATED})
 _WARNING_PHASES: Final = frozenset({MachinePhase.ERROR, MachinePhase.TERMINATED})
 
@@ -211,8 +218,9 @@ class ScheduledMachineReconciler:
                 scheduled_machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
             )
         reported = {entry.reason for entry in scheduled_machine.status.conditions}
-        for entry in outcome.conditions:
+        for entry in (*outcome.conditions, *snapshot.observed.conditions):
             if entry.reason in _WARNING_REASONS and entry.reason not in reported:
+                reported.add(entry.reason)
                 self._deps.recorder.event(scheduled_machine, "Warning", entry.reason, entry.message)
         answer = snapshot.answer
         if answer is not None and answer.reason not in {*_EXPECTED_PROVIDER_REASONS, *reported}:
@@ -284,7 +292,7 @@ def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult, retry_at
     """Requeue for the next time-based change. Watch events cover all other changes."""
     schedule, now = snapshot.schedule, snapshot.now
     # The times at which the schedule must be evaluated again, and at which a skipped window ends.
-    candidates = [schedule.valid_until, snapshot.timestamps.skip_until]
+    candidates = [schedule.valid_until, snapshot.timestamps.skip_until, snapshot.observed.recheck_at]
     if schedule.is_open and schedule.change is not None:
         candidates.append(schedule.change.at - _CLOSING_NOTICE)
     if snapshot.answer is not None and snapshot.answer.reason in RETRIED_REASONS:
@@ -312,7 +320,11 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         retry_seconds=deps.settings.retry_interval,
         enqueue=enqueue,
     )
-    reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps), resolver)
+    workloads = new_workload_clusters(manager, deps) if deps.options.workload_clusters else None
+    schedules = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps, workloads), resolver)
+    reconciler: Reconciler = deps.with_denial_reporting(schedules, "schedule", schedule_denial_key)
+    if workloads is not None:
+        reconciler = ClusterApiForwarder(manager, deps, workloads, reconciler)
     mappers, namespace = deps.mappers, deps.options.namespace
     controller = (
         ControllerBuilder(manager, "schedule")
@@ -331,7 +343,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         # A freeze postpones the release of a claim. It is an annotation on the Group.
         .watches(Group, mappers.schedules_of_group, predicate=annotations_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
-        .complete(deps.with_denial_reporting(reconciler, "schedule", schedule_denial_key))
+        .complete(reconciler)
     )
 
     def requeue_all_schedules(_: float) -> None:
@@ -343,22 +355,26 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         manager.clock.on_jump(requeue_all_schedules)
 
 
-def _build_cluster_api_backend(deps: ControllerDependencies) -> ScheduleBackend:
+def _build_cluster_api_backend(deps: ControllerDependencies, workloads: WorkloadClusters | None) -> ScheduleBackend:
     """Build the backend for ScheduledMachines that are managed through Cluster API instead of a slot."""
     # A dry run works by freezing every pool, but Cluster API machines belong to no pool.
     if not deps.options.cluster_api or deps.options.dry_run:
         return NotInstalledBackend()
-    return CapiBackend(
+    management = NodeCluster(
         client=deps.client,
-        clock=deps.clock,
+        get_node=deps.nodes.get,
         node_writer=deps.removal_writer,
         evictor=deps.removal_evictor,
-        get_node=deps.nodes.get,
-        drain_timeout=drain_timeout,
-        disabler=deps.schedule_disabler,
         agent_config=deps.agent_config,
         protection=deps.protection,
         managed_by_slot=partial(_is_managed_by_slot, deps),
+    )
+    return CapiBackend(
+        management=management,
+        workloads=workloads,
+        clock=deps.clock,
+        drain_timeout=drain_timeout,
+        disabler=deps.schedule_disabler,
         force_after=timedelta(seconds=deps.settings.eject_force_after),
     )
 

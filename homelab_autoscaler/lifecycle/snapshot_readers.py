@@ -58,8 +58,8 @@ def slot_of_scheduled_machine(machine: ScheduledMachine) -> Iterable[str]:
 
 
 def node_of_scheduled_machine(machine: ScheduledMachine) -> Iterable[str]:
-    """Return a Cluster API ScheduledMachine's `INDEX_MACHINE_NODE` key, if its Node is known."""
-    node_ref = machine.status.node_ref
+    """Return a Cluster API ScheduledMachine's `INDEX_MACHINE_NODE` key, unless its Node is in a workload cluster."""
+    node_ref = machine.status.node_ref if machine.status.workload_cluster is None else None
     return (node_ref.name,) if machine.spec.slot_ref is None and node_ref is not None else ()
 
 

@@ -45,7 +45,7 @@ class AgentConfigWriter:
     ) -> None:
         self._client = client
         self._node_writer = node_writer
-        self._namespace = namespace
+        self.namespace = namespace
         self._watched_namespace = watched_namespace
 
     def sync(self, node: CoreNode, patterns: Sequence[str]) -> bool:
@@ -95,8 +95,8 @@ class AgentConfigWriter:
         """Delete a node's ConfigMap. The node need not exist. A ConfigMap that was recreated meanwhile is kept."""
         name = config_map_name(node_name)
         try:
-            existing = self._client.get(ConfigMap, name, self._namespace)
-            self._client.delete(ConfigMap, name, self._namespace, uid=existing.uid)
+            existing = self._client.get(ConfigMap, name, self.namespace)
+            self._client.delete(ConfigMap, name, self.namespace, uid=existing.uid)
         except (NotFoundError, ConflictError):
             return
         except ForbiddenError as error:
@@ -106,10 +106,10 @@ class AgentConfigWriter:
         """Create or update the ConfigMap. Return False if the agents' namespace does not exist."""
         name = config_map_name(node.name)
         owner = OwnerReference(api_version="v1", kind="Node", name=node.name, uid=node.uid)
-        metadata = ObjectMeta(name=name, namespace=self._namespace, labels=dict(AGENT_LABELS), owner_references=[owner])
+        metadata = ObjectMeta(name=name, namespace=self.namespace, labels=dict(AGENT_LABELS), owner_references=[owner])
         desired = ConfigMap(metadata=metadata, data={CONFIG_KEY: text})
         try:
-            existing = self._client.get(ConfigMap, name, self._namespace)
+            existing = self._client.get(ConfigMap, name, self.namespace)
         except NotFoundError:
             try:
                 self._client.create(desired)
@@ -122,9 +122,9 @@ class AgentConfigWriter:
         if existing.data.get(CONFIG_KEY) != text or owner_uids != [node.uid]:
             body = {"metadata": {"ownerReferences": [owner.to_json()]}, "data": {CONFIG_KEY: text}}
             try:
-                self._client.patch(ConfigMap, name, self._namespace, MergePatch(body))
+                self._client.patch(ConfigMap, name, self.namespace, MergePatch(body))
             except InvalidError:  # For example, someone has made the ConfigMap immutable.
-                self._client.delete(ConfigMap, name, self._namespace, uid=existing.uid)
+                self._client.delete(ConfigMap, name, self.namespace, uid=existing.uid)
                 self._client.create(desired)
         return True
 

@@ -20,6 +20,7 @@ from homelab_api.fivespot.v1beta1 import (
     ScheduledMachineStatus,
 )
 from homelab_autoscaler.reclaim.auto_return import field_disabled_by_reclaim, needs_explicit_return, reenable_command
+from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.schedule.window import format_window_time
 
@@ -112,6 +113,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         shutdown_started_at=timestamps.shutdown_started_at,
         skip_until=timestamps.skip_until,
         node_ref=refs.node,
+        workload_cluster=refs.workload_cluster,
         provider_id=refs.provider_id,
         machine_ref=refs.machine,
         bootstrap_ref=refs.bootstrap,
@@ -257,7 +259,7 @@ def _ready_condition(
     if machine is None or phase is MachinePhase.ERROR:
         is_followed = not requests_machine and phase is not MachinePhase.ERROR
         return new_condition(MachineCondition.READY, is_followed, reason, message)
-    if machine.reason in _CANNOT_FOLLOW_REASONS and snapshot.schedule.enabled:
+    if machine.reason in _CANNOT_FOLLOW_REASONS | CLUSTER_PROBLEM_REASONS and snapshot.schedule.enabled:
         return new_condition(MachineCondition.READY, False, machine.reason, machine.message)
     if not requests_machine:
         return new_condition(MachineCondition.READY, True, reason, message)

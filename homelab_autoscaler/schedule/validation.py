@@ -154,6 +154,11 @@ def is_kubernetes_version(text: str) -> bool:
     return _VERSION.fullmatch(text) is not None
 
 
+def valid_patterns(patterns: Sequence[str]) -> list[str]:
+    """Return the valid patterns. The webhook may not be installed, and a blank one would match nearly every process."""
+    return [pattern for pattern in patterns if not any(validate_patterns([pattern]))]
+
+
 def validate_patterns(patterns: Sequence[str]) -> Iterator[FieldError]:
     """Validate the `killIfCommands` of a ScheduledMachine or a slot."""
     for index, pattern in enumerate(patterns):

@@ -1,4 +1,4 @@
-"""Partial model of core/v1 Secret, used to store the certificates that the manager generates."""
+"""Partial model of core/v1 Secret, for the manager's certificates and the kubeconfigs of workload clusters."""
 
 from __future__ import annotations
 

@@ -52,6 +52,14 @@ def manager(
             help="Also manage Cluster API machines, in all namespaces. Helm value: `clusterAPI.enabled`.",
         ),
     ] = False,
+    workload_clusters: Annotated[
+        bool,
+        typer.Option(
+            "--workload-clusters",
+            help="With --cluster-api, also manage nodes in other clusters, through their kubeconfig Secrets. Helm "
+            "value: `clusterAPI.workloadClusters.enabled`.",
+        ),
+    ] = False,
     workers: Annotated[int, typer.Option(min=1, max=64, help="Concurrent reconciles per controller.")] = 4,
     time_factor: Annotated[float, typer.Option(help="Divide all durations by this factor, for demos and tests.")] = 1.0,
     kubeconfig: Annotated[
@@ -287,6 +295,7 @@ def manager(
             autoscaler=autoscaler,
             workers=workers,
             cluster_api=cluster_api,
+            workload_clusters=workload_clusters,
             time_factor=time_factor,
             dry_run=dry_run,
             notifications=NotificationFlags(notify_url, notify_url_file, notify_format),

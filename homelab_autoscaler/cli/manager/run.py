@@ -95,6 +95,7 @@ class ManagerFlags:
     workers: int
     cluster_api: bool
     time_factor: float
+    workload_clusters: bool = False
     allow_control_plane: bool = False
     autoscaler: str = ""
     dry_run: bool = False
@@ -184,6 +185,7 @@ def _build_manager(
         workers=flags.workers,
         cluster_api=flags.cluster_api,
         prometheus_servers=flags.prometheus_servers,
+        workload_clusters=flags.workload_clusters,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
         autoscaler_calls=provider.call_tracker if provider else None,
         dry_run=flags.dry_run,

@@ -21,7 +21,7 @@ from homelab_autoscaler.reclaim.agent_health import NOT_INSTALLED, AgentProblem,
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import annotations_changed, any_of, labels_changed
-from homelab_autoscaler.schedule.validation import validate_patterns
+from homelab_autoscaler.schedule.validation import valid_patterns, validate_patterns
 from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
 
 if TYPE_CHECKING:
@@ -61,8 +61,7 @@ class AgentReconciler:
         if slot is not None:
             self._warn_invalid_patterns(slot)
         configured_by, patterns = _configured_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
-        # The validating webhook may not be installed, and a blank pattern would match nearly every command line.
-        valid = [pattern for pattern in patterns if not any(validate_patterns([pattern]))]
+        valid = valid_patterns(patterns)
         problem = self._sync_agent(node, slot, valid)
         self._report(node.name, slot, configured_by, problem)
         return Result(requeue_after=_POLL_INTERVAL if valid else None)

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import base64
-import contextlib
-import os
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
@@ -13,12 +11,12 @@ import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
+from homelab_autoscaler.memory_file import in_memory_file
 from homelab_autoscaler.power.driver import CredentialsError, SettingError
 from homelab_autoscaler.power.transport.tls import context_for_pem
 
 if TYPE_CHECKING:
     import ssl
-    from collections.abc import Iterator
 
     from homelab_autoscaler.power.driver import DriverContext
 
@@ -58,7 +56,7 @@ def read_login(context: DriverContext, secret_name: str) -> TalosLogin:
         key = context.parse_secret(secret_name, "tls.key", _parse_key, "an unencrypted PEM private key")
         pair = "tls.crt and tls.key"
     try:
-        with _in_memory_file(certificate.public_bytes(_PEM)) as certificate_path, _in_memory_file(key) as key_path:
+        with in_memory_file(certificate.public_bytes(_PEM)) as certificate_path, in_memory_file(key) as key_path:
             tls.load_cert_chain(certificate_path, key_path)
     except OSError as error:  # With a key from a pipe, ssl reports a failed seek instead of SSLError.
         raise SettingError(f'{pair} of Secret "{secret_name}" do not belong together. Replace both') from error
@@ -97,19 +95,3 @@ def _parse_key(text: str) -> bytes:
 def _decode(text: str) -> bytes:
     """Return PEM text, which may still be in base64 as it is in a talosconfig."""
     return text.encode() if "-----BEGIN" in text else base64.b64decode(text)
-
-
-@contextlib.contextmanager
-def _in_memory_file(content: bytes) -> Iterator[str]:
-    """Yield a path from which `content` can be read once.
-
-    `ssl` loads keys only from paths. A pipe provides one without writing the key to disk.
-    """
-    reader, writer = os.pipe()
-    try:
-        with os.fdopen(writer, "wb", buffering=0) as pipe:
-            os.set_blocking(writer, False)  # Content larger than the pipe's buffer is truncated instead of hanging.
-            pipe.write(content)
-        yield f"/dev/fd/{reader}"
-    finally:
-        os.close(reader)

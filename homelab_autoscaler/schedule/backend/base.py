@@ -22,6 +22,7 @@ if TYPE_CHECKING:
         ObjectRef,
         ReclaimStatus,
         ScheduledMachine,
+        WorkloadClusterRef,
     )
     from homelab_api.meta import Condition
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
@@ -62,12 +63,27 @@ class MachineRefs:
     """
 
     node: ObjectRef | None = None
+    workload_cluster: WorkloadClusterRef | None = None
     provider_id: str = ""
     machine: ObjectRef | None = None
     bootstrap: ObjectRef | None = None
     infrastructure: ObjectRef | None = None
     claim: ClaimRef | None = None
     taints: tuple[NodeTaint, ...] = ()
+
+
+def stored_refs(scheduled_machine: ScheduledMachine) -> MachineRefs:
+    """Return the references that are in the status of a Cluster API ScheduledMachine now."""
+    status = scheduled_machine.status
+    return MachineRefs(
+        node=status.node_ref,
+        workload_cluster=status.workload_cluster,
+        provider_id=status.provider_id,
+        machine=status.machine_ref,
+        bootstrap=status.bootstrap_ref,
+        infrastructure=status.infrastructure_ref,
+        taints=tuple(status.applied_node_taints),
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +104,7 @@ class ObservedMachine:
         released_at: When a user or the autoscaler deliberately ended the machine's claim, or None.
         refs: The references to store in the status.
         conditions: Conditions to report whichever backend method is called next, mainly MachineReady.
+        recheck_at: When to observe again whichever method is called next, or None.
     """
 
     exists: bool = False
@@ -101,6 +118,7 @@ class ObservedMachine:
     released_at: datetime | None = None
     refs: MachineRefs = field(default_factory=MachineRefs)
     conditions: tuple[Condition, ...] = ()
+    recheck_at: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
-from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
+from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine, stored_refs
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -27,15 +27,7 @@ class NotInstalledBackend:
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the references from the status, so that they are not lost."""
         del now
-        status = scheduled_machine.status
-        refs = MachineRefs(
-            node=status.node_ref,
-            provider_id=status.provider_id,
-            machine=status.machine_ref,
-            bootstrap=status.bootstrap_ref,
-            infrastructure=status.infrastructure_ref,
-            taints=tuple(status.applied_node_taints),
-        )
+        refs = stored_refs(scheduled_machine)
         machine_ready = new_condition(
             MachineCondition.MACHINE_READY, None, MachineReason.BACKEND_NOT_INSTALLED, _MESSAGE
         )

@@ -22,6 +22,7 @@ from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.runtime import Client, ClientConfig, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
+from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox.apimachinery import resources
@@ -49,17 +50,20 @@ def build_backend(client, clock, node):
     """Build the backend as the manager does. `node` is a function that returns a Node by name."""
     protection = NodeProtection()
     writer = NodeWriter(client, protection.removal_reason)
-    return CapiBackend(
+    management = NodeCluster(
         client=client,
-        clock=clock,
+        get_node=node,
         node_writer=writer,
         evictor=PodEvictor(client, clock, 1.0, lambda name: bool(protection.removal_reason(name, node(name)))),
-        get_node=node,
-        drain_timeout=lambda machine: parse_duration(machine.spec.node_drain_timeout),
-        disabler=ScheduleDisabler(client, NullRecorder()),
         agent_config=AgentConfigWriter(client, writer, "agents"),
         protection=protection,
-        managed_by_slot=lambda _: False,
+    )
+    return CapiBackend(
+        management=management,
+        workloads=None,
+        clock=clock,
+        drain_timeout=lambda machine: parse_duration(machine.spec.node_drain_timeout),
+        disabler=ScheduleDisabler(client, NullRecorder()),
         force_after=timedelta(seconds=10),
     )
 

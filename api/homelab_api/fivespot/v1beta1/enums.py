@@ -65,6 +65,10 @@ class MachineCondition(ConditionType):
     """The taints in `spec.nodeTaints` are applied to the node."""
     KATA_IGNORED = "KataIgnored", Polarity.NOTICE_IF_TRUE
     """`spec.kata` is set and has no effect."""
+    WORKLOAD_CLUSTER_REACHABLE = "WorkloadClusterReachable", Polarity.PROBLEM_UNLESS_TRUE
+    """The operator can use the machine's workload cluster. Absent for the cluster in which the operator runs."""
+    AGENT_READY = "AgentReady", Polarity.NOTICE_UNLESS_TRUE
+    """The node in a workload cluster has a ready reclaim agent. Absent without `spec.killIfCommands`."""
 
 
 class MachineReason(StrEnum):
@@ -142,7 +146,19 @@ class MachineReason(StrEnum):
     NODE_PROTECTED = "NodeProtected"
     DELETION_STUCK = "DeletionStuck"
     WORKLOAD_CLUSTER = "WorkloadCluster"
-    """The Machine's node is in another cluster, so the operator does not drain or taint it."""
+    """The operator cannot find the Machine's node, so it does not drain or taint it. Cluster API drains it."""
+
+    # WorkloadClusterReachable condition
+    REACHABLE = "Reachable"
+    WORKLOAD_CLUSTER_UNREACHABLE = "WorkloadClusterUnreachable"
+    WORKLOAD_CLUSTERS_DISABLED = "WorkloadClustersDisabled"
+    KUBECONFIG_NOT_FOUND = "KubeconfigNotFound"
+    KUBECONFIG_FORBIDDEN = "KubeconfigForbidden"
+    KUBECONFIG_INVALID = "KubeconfigInvalid"
+
+    # AgentReady condition
+    WORKLOAD_AGENT_READY = "WorkloadAgentReady"
+    WORKLOAD_AGENT_NOT_READY = "WorkloadAgentNotReady"
 
     # KataIgnored condition
     NOT_SUPPORTED = "NotSupported"

@@ -5,7 +5,8 @@ its infrastructure provider.
 
 The backend only modifies Cluster API objects that belong to the ScheduledMachine. The deletion of a ScheduledMachine
 waits until they are gone, unless a user sets the `abandon` annotation. A node that outlives its Machine stays cordoned
-until the next window. A node in another cluster is not drained or tainted here. Cluster API drains it.
+until the next window. `locate.py` decides which cluster the node is in. While that cluster cannot be used, only the
+kill switch and a reclaim that has already started remove the machine, and no machine is created.
 
 The *parts* are the Cluster API Machine (`objects.machine`), its bootstrap config and its infrastructure object.
 """
@@ -28,10 +29,11 @@ from homelab_autoscaler.reclaim.auto_return import (
     with_return_counted,
 )
 from homelab_autoscaler.runtime import ApiError
-from homelab_autoscaler.schedule.backend.base import BackendResult, ObservedMachine
+from homelab_autoscaler.schedule.backend.base import BackendResult, ObservedMachine, stored_refs
 from homelab_autoscaler.schedule.backend.capi.create import CreationBackoff, MachineCreator
-from homelab_autoscaler.schedule.backend.capi.delete import CapiNodeDrainer, MachineDeleter, is_abandoned
-from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, server_version
+from homelab_autoscaler.schedule.backend.capi.delete import MachineDeleter, abandon_hint, is_abandoned
+from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery
+from homelab_autoscaler.schedule.backend.capi.locate import NodeLocator
 from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, CapiObjectFinder, CapiObjects, adopt_objects
 from homelab_autoscaler.schedule.backend.capi.node import (
     NodeSyncer,
@@ -40,23 +42,24 @@ from homelab_autoscaler.schedule.backend.capi.node import (
     with_uid_annotation,
 )
 from homelab_autoscaler.schedule.backend.capi.reclaim import CapiReclaimer
-from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, status_refs, stored_refs
+from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, reachable_conditions, status_refs
+from homelab_autoscaler.schedule.backend.capi.workload.agent import sync_agent
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
-    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-    from homelab_autoscaler.runtime import Client, Clock
+    from homelab_autoscaler.runtime import Clock
     from homelab_autoscaler.schedule.backend.base import RemovalRequest
-    from homelab_autoscaler.slot.node_protection import NodeProtection
+    from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
+    from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
 
 _RUNNING_POLL_INTERVAL: Final = timedelta(minutes=1)
 """Poll interval for a running machine. Machines are not watched, so only polling detects a deletion."""
+_CLUSTER_POLL_INTERVAL: Final = timedelta(seconds=10)
+"""Poll interval while a workload cluster cannot be used. Secrets are not watched."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,86 +73,61 @@ class CapiBackend:
     """Provides machines through Cluster API. Implements `ScheduleBackend`.
 
     Args:
-        client: A client with the permissions in `CLUSTER_API_PERMISSIONS`.
-        node_writer: Writes cordons, taints and annotations to nodes.
-        evictor: Removes pods from a node, in a drain or a reclaim.
-        get_node: Returns a node by name, from a cache that keeps its full metadata and spec.
+        management: The cluster in which the operator runs. Its client has `CLUSTER_API_PERMISSIONS`.
+        workloads: The workload clusters, or None if they are disabled.
         drain_timeout: Returns the drain timeout of a ScheduledMachine.
         disabler: Disables a reclaimed machine's schedule, and removes the annotations that record this.
-        agent_config: Writes the agent's node label and ConfigMap.
-        protection: Identifies the manager's own node and pod.
-        managed_by_slot: Returns whether a slot has reclaimed the node or handles its agent and reclaim requests.
         force_after: How long an ejected pod may remain before it is force-deleted.
     """
 
     def __init__(
         self,
         *,
-        client: Client,
+        management: NodeCluster,
+        workloads: WorkloadClusters | None,
         clock: Clock,
-        node_writer: NodeWriter,
-        evictor: PodEvictor,
-        get_node: Callable[[str], CoreNode | None],
         drain_timeout: Callable[[ScheduledMachine], timedelta],
         disabler: ScheduleDisabler,
-        agent_config: AgentConfigWriter,
-        protection: NodeProtection,
-        managed_by_slot: Callable[[CoreNode], bool],
         force_after: timedelta,
     ) -> None:
-        self._client = client
-        self._node_writer = node_writer
-        self._evictor = evictor
+        self._management = management
+        client = management.client
         self.discovery = KindDiscovery(client, clock)
         self._backoff = CreationBackoff()
-        self._finder = CapiObjectFinder(self.discovery, get_node)
-        self._creator = MachineCreator(
-            client, self.discovery, self._backoff, drain_timeout, lambda _: server_version(client, clock)
-        )
-        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_writer, evictor), node_writer.protection_reason)
-        self._node_syncer = NodeSyncer(node_writer)
+        self._finder = CapiObjectFinder(self.discovery, NodeLocator(management, workloads))
+        self._creator = MachineCreator(client, self.discovery, self._backoff, drain_timeout, clock)
+        self._deleter = MachineDeleter(client)
         self._disabler = disabler
-        self._managed_by_slot = managed_by_slot
-        self._reclaimer = CapiReclaimer(
-            client=client,
-            clock=clock,
-            node_writer=node_writer,
-            evictor=evictor,
-            deleter=self._deleter,
-            disabler=disabler,
-            agent_config=agent_config,
-            protection=protection,
-            managed_by_slot=managed_by_slot,
-            force_after=force_after,
-        )
+        self._reclaimer = CapiReclaimer(clock, self._deleter, disabler, force_after)
 
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedCapiMachine:
-        """Read the machine's Cluster API objects from the API server and its node from the cache."""
+        """Read the machine's Cluster API objects and its node."""
         try:
             objects = self._finder.find(scheduled_machine)
         except ApiError as error:
             if error.refused and is_abandoned(scheduled_machine):
                 return ObservedCapiMachine()  # Report no objects, so that the deletion can finish without access.
             objects = self._finder.find_without_parts(scheduled_machine, error)
-            request = self._reclaimer.pending_request(scheduled_machine, objects.node)
+            request = self._reclaimer.pending_request(scheduled_machine, objects.location)
             if request is None:
                 raise
             return ObservedCapiMachine(
                 exists=True, reclaim_request=request, refs=stored_refs(scheduled_machine), objects=objects
             )
-        capi_machine = objects.machine
+        capi_machine, location = objects.machine, objects.location
         has_node = capi_machine is not None and not capi_machine.deleting and bool(objects.node_name)
         is_closing = has_node and scheduled_machine.status.shutdown_started_at is not None
-        is_empty = is_closing and objects.node is not None and self._evictor.is_empty(objects.node.name)
+        is_empty = is_closing and objects.node is not None and location.cluster.evictor.is_empty(objects.node.name)
         return ObservedCapiMachine(
             exists=bool(objects.owned),
             terminating=_is_terminating(scheduled_machine, objects),
             may_run_pods=has_node and not is_empty,
             reclaimed=needs_explicit_return(scheduled_machine),
-            reclaim_request=self._reclaimer.pending_request(scheduled_machine, objects.node),
+            reclaim_request=self._reclaimer.pending_request(scheduled_machine, objects.location),
             requested_at=capi_machine.metadata.creation_timestamp if capi_machine is not None else None,
             refs=status_refs(scheduled_machine, objects),
-            conditions=(machine_ready_condition(scheduled_machine, objects, now),),
+            conditions=(machine_ready_condition(scheduled_machine, objects, now), *reachable_conditions(objects)),
+            recheck_at=now + _CLUSTER_POLL_INTERVAL if location.problem is not None else None,
             objects=objects,
         )
 
@@ -158,6 +136,8 @@ class CapiBackend:
         return_result = self._advance_return(scheduled_machine, now)
         if return_result is not None:
             return return_result
+        if (problem := _objects_of(observed).location.problem) is not None:
+            return BackendResult(done=False, error=problem.text, reason=problem.reason)
         return self._creator.create(scheduled_machine, _objects_of(observed), observed.refs, now)
 
     def _advance_return(self, scheduled_machine: ScheduledMachine, now: datetime) -> BackendResult | None:
@@ -203,23 +183,26 @@ class CapiBackend:
         objects = _objects_of(observed)
         if objects.machine is None:
             return self.create(scheduled_machine, observed, now)
-        adopt_objects(self._client, scheduled_machine, objects)
-        if objects.node_name and objects.leftover_node is not None:
+        adopt_objects(self._management.client, scheduled_machine, objects)
+        if objects.location.problem is not None:
+            return BackendResult()
+        cluster, leftover_node = objects.location.cluster, objects.location.leftover_node
+        if objects.node_name and leftover_node is not None:
             # The machine rejoined under another node name. The status tracks only one node, so clean up the old one.
-            self._node_syncer.clean_up(scheduled_machine, objects.leftover_node)
+            self._clean_up_node(scheduled_machine, cluster, leftover_node)
         if objects.node is None:
-            # The node has either not joined yet or is in another cluster.
-            interval = _RUNNING_POLL_INTERVAL if objects.in_other_cluster else POLL_INTERVAL
+            interval = _RUNNING_POLL_INTERVAL if objects.is_node_missing else POLL_INTERVAL
             return BackendResult(requeue_at=now + interval, conditions=no_node_conditions(scheduled_machine))
-        self._reclaimer.clear_handled_request(scheduled_machine, objects.node)
-        node, taint_condition = self._node_syncer.sync(
-            scheduled_machine, objects.node, managed_by_slot=self._managed_by_slot(objects.node)
+        self._reclaimer.clear_handled_request(scheduled_machine, cluster.client, objects.node)
+        node, taint_condition = NodeSyncer(cluster.node_writer).sync(
+            scheduled_machine, objects.node, managed_by_slot=cluster.managed_by_slot(objects.node)
         )
+        agent_condition = sync_agent(cluster, scheduled_machine, node) if cluster is not self._management else None
         taints = applied_taints(node)
         interval = _RUNNING_POLL_INTERVAL if observed_power(node) is PowerState.ON else POLL_INTERVAL
         return BackendResult(
             requeue_at=now + interval,
-            conditions=(taint_condition,) if taint_condition is not None else (),
+            conditions=tuple(entry for entry in (taint_condition, agent_condition) if entry is not None),
             refs=replace(observed.refs, taints=taints) if taints != observed.refs.taints else None,
         )
 
@@ -241,10 +224,11 @@ class CapiBackend:
         return BackendResult()
 
     def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
-        """Cordon the node, unless it is in another cluster. `maintain` removes the cordon if a window opens again."""
-        if (node := _objects_of(observed).node) is not None and not node.spec.unschedulable:
+        """Cordon the node, if it is accessible. `maintain` removes the cordon if a window opens again."""
+        location = _objects_of(observed).location
+        if (node := location.node) is not None and not node.spec.unschedulable:
             patch = with_uid_annotation(node, scheduled_machine, grace_cordon_patch(node, in_grace_period=True))
-            self._node_writer.try_apply(node, patch)
+            location.cluster.node_writer.try_apply(node, patch)
 
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
@@ -256,11 +240,16 @@ class CapiBackend:
     def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Remove the ScheduledMachine's cordon, taints and annotations from its nodes."""
         self._backoff.forget(scheduled_machine)
-        objects = _objects_of(observed)
-        for node in (objects.node, objects.leftover_node):
+        location = _objects_of(observed).location
+        if location.is_cleanup_blocked and observed.refs.node is not None:
+            text = (
+                f"cannot clean up node {observed.refs.node.name}: {location.problem}{abandon_hint(scheduled_machine)}"
+            )
+            return BackendResult(done=False, error=text)
+        for node in (location.node, location.leftover_node):
             if node is None:
                 continue
-            denial = self._node_syncer.clean_up(scheduled_machine, node)
+            denial = self._clean_up_node(scheduled_machine, location.cluster, node)
             if denial is not None and not is_abandoned(scheduled_machine):
                 text = (
                     f"cannot remove this ScheduledMachine's cordon, taints and annotations from node {node.name}: "
@@ -268,6 +257,13 @@ class CapiBackend:
                 )
                 return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, error=text)
         return BackendResult()
+
+    def _clean_up_node(
+        self, scheduled_machine: ScheduledMachine, cluster: NodeCluster, node: CoreNode
+    ) -> ApiError | None:
+        if cluster is not self._management:  # There, the agent controller removes the agent.
+            node = cluster.agent_config.remove(node)
+        return NodeSyncer(cluster.node_writer).clean_up(scheduled_machine, node)
 
 
 def _is_terminating(scheduled_machine: ScheduledMachine, objects: CapiObjects) -> bool:

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import threading
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
@@ -23,7 +24,7 @@ from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason, Object
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, ForbiddenError
 from homelab_autoscaler.schedule.backend.base import BackendResult
-from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS
+from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS, server_version
 from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects
 from homelab_autoscaler.schedule.backend.capi.objects import (
     DeletionTimeouts,
@@ -43,7 +44,7 @@ if TYPE_CHECKING:
 
     from homelab_api.fivespot.v1beta1 import EmbeddedObject, ScheduledMachine
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.schedule.backend.base import MachineRefs
     from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, Unstructured
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
@@ -252,7 +253,6 @@ class MachineCreator:
 
     Args:
         drain_timeout: Returns the drain timeout of a ScheduledMachine.
-        server_version: Returns the version of the API server that a ScheduledMachine's node joins.
     """
 
     def __init__(
@@ -261,13 +261,13 @@ class MachineCreator:
         discovery: KindDiscovery,
         backoff: CreationBackoff,
         drain_timeout: Callable[[ScheduledMachine], timedelta],
-        server_version: Callable[[ScheduledMachine], str],
+        clock: Clock,
     ) -> None:
         self._client = client
         self._discovery = discovery
         self._backoff = backoff
         self._drain_timeout = drain_timeout
-        self._server_version = server_version
+        self._clock = clock
 
     def create(
         self, scheduled_machine: ScheduledMachine, objects: CapiObjects, refs: MachineRefs, now: datetime
@@ -312,7 +312,7 @@ class MachineCreator:
         for part in MachinePart:
             if objects.part(part) is not None:
                 continue
-            kind, manifest = plan.kinds[part], self._manifest(scheduled_machine, part, plan)
+            kind, manifest = plan.kinds[part], self._manifest(scheduled_machine, objects, part, plan)
             try:
                 created = self._client.create_json(kind, manifest, scheduled_machine.namespace)
             except AlreadyExistsError:
@@ -332,7 +332,7 @@ class MachineCreator:
         self._backoff.forget(scheduled_machine)
         return BackendResult(refs=updated_plan.apply_to(refs))
 
-    def _manifest(self, scheduled_machine: ScheduledMachine, part: MachinePart, plan: CreationPlan) -> JsonObject:
+    def _manifest(self, scheduled_machine: ScheduledMachine, objects: CapiObjects, part: MachinePart, plan: CreationPlan) -> JsonObject:
         if part is not MachinePart.MACHINE:
             template = part_template(scheduled_machine, part)
             assert template is not None, "the plan was built from this template"
@@ -344,7 +344,8 @@ class MachineCreator:
             scheduled_machine.namespace,
             DeletionTimeouts(self._drain_timeout(scheduled_machine)),
         )
-        if version := machine_version(self._discovery, scheduled_machine, plan.cluster, self._server_version):
+        reported_version = partial(server_version, objects.location.cluster.client, self._clock)
+        if version := machine_version(self._discovery, scheduled_machine, plan.cluster, reported_version):
             spec["version"] = version
         return machine_manifest(scheduled_machine, {"clusterName": scheduled_machine.spec.cluster_name, **spec})
 

@@ -32,16 +32,14 @@ from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, DeletionTimeouts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.base import RemovalRequest
+    from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 
@@ -64,63 +62,49 @@ class PendingDrain:
     message: str
 
 
-class CapiNodeDrainer:
-    """Cordons and drains a node before its Machine is deleted.
+def _drain(
+    cluster: NodeCluster, scheduled_machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
+) -> PendingDrain | None:
+    """Cordon the node and advance its drain by one step. Return None when it has finished.
 
-    The operator does this itself, so that it can report what blocks the drain.
+    The operator does this itself, so that it can report what blocks the drain. The kill switch only cordons the node.
+
+    Raises:
+        ConflictError: The node has changed since it was read.
+        ApiError: The pods cannot be listed.
     """
-
-    def __init__(self, node_writer: NodeWriter, evictor: PodEvictor) -> None:
-        self._node_writer = node_writer
-        self._evictor = evictor
-
-    def drain(
-        self, scheduled_machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
-    ) -> PendingDrain | None:
-        """Advance the drain by one step. Return None when it has finished. The kill switch only cordons the node.
-
-        Raises:
-            ConflictError: The node has changed since it was read.
-            ApiError: The pods cannot be listed.
-        """
-        start = removal.drain_start
-        deadline = start + removal.drain_timeout
-        # Cordon even for the kill switch, because the node may outlive its Machine and would accept pods.
-        denial, is_forced = None, _is_forced(scheduled_machine, removal)
-        if not is_forced or not is_unschedulable(node):  # Keep a reclaim's taint.
-            node, denial = self.cordon(scheduled_machine, node, start)
-        if is_forced:
-            return None
-        timed_out = now >= deadline
-        remaining, incomplete = self._evictor.remaining_pods(node.name, resume=True)
-        pods = [pod for pod in remaining if not (timed_out and is_overdue(pod, now))]
-        if not pods and incomplete is not None:
-            raise incomplete
-        if not pods and (timed_out or is_unschedulable(node)):
-            return None
-        if is_unschedulable(node):
-            progress = self._evictor.step(node.name, pods, start)
-            detail = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS]) or "waiting for pods to terminate"
-            if (unlisted := len(progress.blocking_pods) - _MAX_LISTED_PODS) > 0:
-                detail += f" and {unlisted} more"
-            is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
-        else:  # Do not evict pods yet, because they could be rescheduled to the same node.
-            detail = f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"
-            is_lasting = True
-        requeue_at = now + (_BLOCKED_RETRY_DELAY if is_lasting else _DRAIN_POLL_INTERVAL)
-        message = f"draining node {node.name}: {detail}"
-        if timed_out:
-            message += ". The machine stays until the node is drained. To remove it anyway, set spec.killSwitch to true"
-            return PendingDrain(requeue_at, MachineReason.DRAIN_TIMED_OUT, message)
-        message += f". The drain times out at {format_time(deadline)}"
-        return PendingDrain(min(deadline, requeue_at), MachineReason.MACHINE_NOT_READY, message)
-
-    def cordon(
-        self, scheduled_machine: ScheduledMachine, node: CoreNode, since: datetime
-    ) -> tuple[CoreNode, ApiError | None]:
-        """Cordon and taint the node. Return the latest node, and the API server's error if there is one."""
-        patch = with_uid_annotation(node, scheduled_machine, drain_patch(node, since))
-        return self._node_writer.try_apply(node, patch)
+    start = removal.drain_start
+    deadline = start + removal.drain_timeout
+    # Cordon even for the kill switch, because the node may outlive its Machine and would accept pods.
+    denial, is_forced = None, _is_forced(scheduled_machine, removal)
+    if not is_forced or not is_unschedulable(node):  # Keep a reclaim's taint.
+        patch = with_uid_annotation(node, scheduled_machine, drain_patch(node, start))
+        node, denial = cluster.node_writer.try_apply(node, patch)
+    if is_forced:
+        return None
+    timed_out = now >= deadline
+    remaining, incomplete = cluster.evictor.remaining_pods(node.name, resume=True)
+    pods = [pod for pod in remaining if not (timed_out and is_overdue(pod, now))]
+    if not pods and incomplete is not None:
+        raise incomplete
+    if not pods and (timed_out or is_unschedulable(node)):
+        return None
+    if is_unschedulable(node):
+        progress = cluster.evictor.step(node.name, pods, start)
+        detail = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS]) or "waiting for pods to terminate"
+        if (unlisted := len(progress.blocking_pods) - _MAX_LISTED_PODS) > 0:
+            detail += f" and {unlisted} more"
+        is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
+    else:  # Do not evict pods yet, because they could be rescheduled to the same node.
+        detail = f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"
+        is_lasting = True
+    requeue_at = now + (_BLOCKED_RETRY_DELAY if is_lasting else _DRAIN_POLL_INTERVAL)
+    message = f"draining node {node.name}: {detail}"
+    if timed_out:
+        message += ". The machine stays until the node is drained. To remove it anyway, set spec.killSwitch to true"
+        return PendingDrain(requeue_at, MachineReason.DRAIN_TIMED_OUT, message)
+    message += f". The drain times out at {format_time(deadline)}"
+    return PendingDrain(min(deadline, requeue_at), MachineReason.MACHINE_NOT_READY, message)
 
 
 def _is_forced(scheduled_machine: ScheduledMachine, removal: RemovalRequest) -> bool:
@@ -158,10 +142,8 @@ def abandon_hint(scheduled_machine: ScheduledMachine) -> str:
 class MachineDeleter:
     """Deletes the Cluster API objects that belong to a ScheduledMachine."""
 
-    def __init__(self, client: Client, drainer: CapiNodeDrainer, protection_reason: Callable[[CoreNode], str]) -> None:
-        self._protection_reason = protection_reason
+    def __init__(self, client: Client) -> None:
         self._client = client
-        self._drainer = drainer
 
     def remove(
         self, scheduled_machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
@@ -173,7 +155,7 @@ class MachineDeleter:
         """
         if not objects.owned or (is_abandoned(scheduled_machine) and stuck_objects(objects, now)):
             return BackendResult(done=True)
-        if objects.node is not None and (reason := self._protection_reason(objects.node)):
+        if reason := objects.location.protection_reason:
             # Cluster API would drain and delete the node together with its Machine.
             text = f"{reason}, so its Machine is not deleted{abandon_hint(scheduled_machine)}"
             protected = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.NODE_PROTECTED, text)
@@ -200,15 +182,20 @@ class MachineDeleter:
             return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
         if now < removal.drain_start and not capi_machine.deleting:
             return BackendResult(done=False, requeue_at=removal.drain_start)
+        is_urgent = _is_forced(scheduled_machine, removal)
+        if (problem := objects.location.problem) is not None and not is_urgent:
+            # The node may run pods, even if the Machine has no node name yet. Cluster API may be cut off as well.
+            hint = ". The machine stays until its node can be drained. To remove it anyway, set spec.killSwitch to true"
+            suffix = ("" if capi_machine.deleting else hint) + abandon_hint(scheduled_machine)
+            return BackendResult(done=False, conditions=(problem.condition(MachineCondition.MACHINE_READY, suffix),))
         if objects.node is not None:
-            pending_drain = self._drainer.drain(scheduled_machine, objects.node, removal, now)
+            pending_drain = _drain(objects.location.cluster, scheduled_machine, objects.node, removal, now)
             if pending_drain is not None:
                 reason, text = pending_drain.reason, pending_drain.message
                 not_ready = new_condition(MachineCondition.MACHINE_READY, False, reason, text)
                 return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
-        # The operator cannot reach a node in another cluster. Cluster API drains it, for as long as that takes.
-        is_urgent = _is_forced(scheduled_machine, removal)
-        capi_should_drain = objects.in_other_cluster and not is_urgent
+        # Cluster API drains a node that the operator cannot find, for as long as that takes.
+        capi_should_drain = objects.is_node_missing and not is_urgent
         timeouts = DeletionTimeouts(None if capi_should_drain else removal.drain_timeout)
         self._prepare_for_deletion(capi_machine, timeouts, skip_drain=not capi_should_drain, is_urgent=is_urgent)
         self._delete(capi_machine)

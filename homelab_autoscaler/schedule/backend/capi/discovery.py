@@ -17,6 +17,7 @@ from pydantic import Field
 
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
 from homelab_autoscaler.runtime.errors import KindNotServedError, NotFoundError, from_reply
+from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
@@ -159,7 +160,8 @@ def server_version(client: Client, clock: Clock) -> str:
 
 def _get_document(client: Client, clock: Clock, path: str) -> JsonObject:
     """Get a discovery document. Return {} if it does not exist."""
-    reply = client.transport.request("GET", path)
+    reply = client.transport.request("GET", path, max_body=MAX_BUFFERED_BYTES)
+    reply.close()  # Discards the rest of an oversized response, which only a hostile workload cluster would send.
     if reply.status == HTTPStatus.NOT_FOUND:
         return {}
     if reply.status >= HTTPStatus.BAD_REQUEST:

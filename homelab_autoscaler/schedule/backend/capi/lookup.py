@@ -10,22 +10,21 @@ looked up under every kind that the Machine, the ScheduledMachine's status or it
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_autoscaler.schedule.backend.capi.discovery import BOOTSTRAP_GROUPS, INFRASTRUCTURE_GROUPS
+from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
 from homelab_autoscaler.schedule.backend.capi.objects import (
     GroupKindVersion,
     MachinePart,
     belongs_to,
     has_uid_annotation,
     is_allowed_group,
-    is_node_of_machine,
     machine_node_name,
     owners_without_schedule,
     referenced_kinds,
@@ -34,12 +33,13 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, Unstructured
+    from homelab_autoscaler.schedule.backend.capi.locate import NodeLocator
 
 log = structlog.get_logger(__name__)
 
@@ -56,19 +56,15 @@ class CapiObjects:
     Attributes:
         owned: Its parts, in creation order. There is at most one of each, unless a user created more.
         foreign: Objects that have the expected name but do not belong to the ScheduledMachine.
-        node: The Machine's node, if it is in this cluster.
-        node_name: The node name in the Machine's status. The node may be in another cluster.
-        leftover_node: A node that an earlier Machine left behind and that still has the ScheduledMachine's UID. Cluster
-            API does not delete the nodes of a Cluster whose control plane it does not know, and the kubelet may still
-            be running.
+        node_name: The node name in the Machine's status.
+        location: The cluster of the machine, and its nodes there.
         lookup_error: Why the parts could not be read. Only a reclaim continues without them.
     """
 
     owned: tuple[tuple[MachinePart, Unstructured], ...] = ()
     foreign: tuple[Unstructured, ...] = ()
-    node: CoreNode | None = None
     node_name: str = ""
-    leftover_node: CoreNode | None = None
+    location: NodeLocation = field(default_factory=NodeLocation)
     lookup_error: ApiError | None = None
 
     def part(self, part: MachinePart) -> Unstructured | None:
@@ -81,21 +77,22 @@ class CapiObjects:
         return self.part(MachinePart.MACHINE)
 
     @property
-    def in_other_cluster(self) -> bool:
-        """Whether the Machine's node is in another cluster, where the operator cannot reach it."""
+    def node(self) -> CoreNode | None:
+        """The Machine's node, if the operator can access it."""
+        return self.location.node
+
+    @property
+    def is_node_missing(self) -> bool:
+        """Whether the Machine has a node that the operator cannot access, for example in an unknown cluster."""
         return bool(self.node_name) and self.node is None
 
 
 class CapiObjectFinder:
-    """Looks up the objects of a ScheduledMachine.
+    """Looks up the objects of a ScheduledMachine."""
 
-    Args:
-        get_node: Returns a node by name, from a cache that keeps its full metadata and spec.
-    """
-
-    def __init__(self, discovery: KindDiscovery, get_node: Callable[[str], CoreNode | None]) -> None:
+    def __init__(self, discovery: KindDiscovery, locator: NodeLocator) -> None:
         self._discovery = discovery
-        self._get_node = get_node
+        self._locator = locator
 
     def find(self, scheduled_machine: ScheduledMachine) -> CapiObjects:
         """Return the parts and the node of the ScheduledMachine.
@@ -120,27 +117,16 @@ class CapiObjectFinder:
                     owned.append((part, obj))
                 else:
                     foreign.append(obj)
+        location = self._locator.locate(scheduled_machine, capi_machine)
         if capi_machine is None:
-            return CapiObjects(
-                tuple(owned),
-                tuple(foreign),
-                leftover_node=self._find_leftover_node(scheduled_machine, current_node_name=""),
-            )
-        current_node_name = machine_node_name(capi_machine)
-        node = self._get_node(current_node_name) if current_node_name else None
-        # If the Machine's node is in another cluster, a node in this cluster may have the same name.
-        local_node = node if node is not None and is_node_of_machine(capi_machine, node) else None
-        return CapiObjects(
-            owned=(*owned, (MachinePart.MACHINE, capi_machine)),
-            foreign=tuple(foreign),
-            node=local_node,
-            node_name=current_node_name,
-            leftover_node=self._find_leftover_node(scheduled_machine, current_node_name),
-        )
+            return CapiObjects(tuple(owned), tuple(foreign), location=location)
+        owned.append((MachinePart.MACHINE, capi_machine))
+        return CapiObjects(tuple(owned), tuple(foreign), machine_node_name(capi_machine), location)
 
     def find_without_parts(self, scheduled_machine: ScheduledMachine, error: ApiError) -> CapiObjects:
         """Return only the node that the status names, because `find` has failed with `error`."""
-        return CapiObjects(node=self._find_leftover_node(scheduled_machine, current_node_name=""), lookup_error=error)
+        location = self._locator.locate(scheduled_machine, capi_machine=None)
+        return CapiObjects(location=replace(location, node=location.leftover_node), lookup_error=error)
 
     def _candidate_kinds(
         self, scheduled_machine: ScheduledMachine, part: MachinePart, capi_machine: Unstructured | None
@@ -166,19 +152,6 @@ class CapiObjectFinder:
                 served = self._discovery.find(group, kind, version)
                 if served is not None and served.resource.namespaced:
                     yield served
-
-    def _find_leftover_node(self, scheduled_machine: ScheduledMachine, current_node_name: str) -> CoreNode | None:
-        """Return the node in the ScheduledMachine's status if it is not the current Machine's node, or None.
-
-        The node must also be annotated with the ScheduledMachine's UID, because users can edit the status.
-        """
-        node_ref = scheduled_machine.status.node_ref
-        if node_ref is None or node_ref.name == current_node_name:
-            return None
-        node = self._get_node(node_ref.name)
-        if node is None or node.metadata.annotations.get(ANNOTATION_MACHINE_UID) != scheduled_machine.uid:
-            return None
-        return node
 
 
 def adopt_objects(client: Client, scheduled_machine: ScheduledMachine, objects: CapiObjects) -> None:

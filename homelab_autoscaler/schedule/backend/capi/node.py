@@ -276,7 +276,7 @@ def no_node_conditions(machine: ScheduledMachine) -> tuple[Condition, ...]:
             MachineCondition.NODE_TAINTED,
             None,
             MachineReason.NO_NODE_YET,
-            "the machine has no node in this cluster yet",
+            "the operator has not found a node of the machine yet",
         ),
     )
 

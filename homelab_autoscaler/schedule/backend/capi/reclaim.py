@@ -27,19 +27,15 @@ from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.slot.reclaim_request import ReclaimRequest, read_reclaim_request
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
-    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.schedule.backend.capi.delete import MachineDeleter
+    from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
-    from homelab_autoscaler.slot.node_protection import NodeProtection
 
 
 def _unfinished_request(scheduled_machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
@@ -60,40 +56,25 @@ class CapiReclaimer:
     """Carries out reclaim requests for Cluster API machines.
 
     Args:
-        managed_by_slot: Returns whether a slot handles the node's reclaim requests instead.
         force_after: How long a deleted pod may remain before it is force-deleted.
     """
 
     def __init__(
-        self,
-        *,
-        client: Client,
-        clock: Clock,
-        node_writer: NodeWriter,
-        evictor: PodEvictor,
-        deleter: MachineDeleter,
-        disabler: ScheduleDisabler,
-        agent_config: AgentConfigWriter,
-        protection: NodeProtection,
-        managed_by_slot: Callable[[CoreNode], bool],
-        force_after: timedelta,
+        self, clock: Clock, deleter: MachineDeleter, disabler: ScheduleDisabler, force_after: timedelta
     ) -> None:
-        self._client = client
         self._clock = clock
-        self._node_writer = node_writer
-        self._evictor = evictor
         self._deleter = deleter
         self._disabler = disabler
-        self._agent_config = agent_config
-        self._protection = protection
-        self._managed_by_slot = managed_by_slot
         self._force_after = force_after
         self._recording: set[str] = set()  # UIDs of ScheduledMachines whose request is not in the status yet.
 
-    def pending_request(self, scheduled_machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
+    def pending_request(self, scheduled_machine: ScheduledMachine, location: NodeLocation) -> ReclaimRequest | None:
         """Return the request to carry out, or None. New requests on protected or slot-managed nodes are ignored."""
+        node = location.node
         eligible = (
-            node is not None and not self._managed_by_slot(node) and not self._node_writer.protection_reason(node)
+            node is not None
+            and not location.cluster.managed_by_slot(node)
+            and not location.cluster.node_writer.protection_reason(node)
         )
         return _unfinished_request(scheduled_machine, node if eligible else None)
 
@@ -101,42 +82,50 @@ class CapiReclaimer:
         self, scheduled_machine: ScheduledMachine, objects: CapiObjects, request: ReclaimRequest, now: datetime
     ) -> BackendResult:
         """Advance the reclaim by one step. The result is `done` when the reclaim is complete."""
-        known_nodes = [known for known in (objects.node, objects.leftover_node) if known is not None]
+        location = objects.location
+        known_nodes = [known for known in (location.node, location.leftover_node) if known is not None]
         node = next((known for known in known_nodes if known.uid == request.node_uid), None)
         steps = StepRunner(self._clock)
         record = scheduled_machine.status.reclaim
         if record is None or not _is_recorded(scheduled_machine, request):
-            return self._record(scheduled_machine, node, request, steps, now)
+            return self._record(scheduled_machine, location, node, request, steps, now)
         self._recording.discard(scheduled_machine.uid)
         record = with_disabled_generation(scheduled_machine, record)
         # `disabled_generation` is set once the schedule shows that it was disabled. Never disable it a second time,
         # because a user returns the machine by enabling it.
-        self._eject(scheduled_machine, node, request, steps, disable_schedule=record.disabled_generation is None)
+        self._eject(
+            scheduled_machine, location, node, request, steps, disable_schedule=record.disabled_generation is None
+        )
         result = BackendResult(done=False)
         with steps.attempt(Step.LEAVE):
             if objects.lookup_error is not None:
                 raise objects.lookup_error
             # A reclaim removes the Machine in the same way as the kill switch does. Its node needs no second cordon.
             without_drain = RemovalRequest(RemovalCause.KILL_SWITCH, drain_start=now, drain_timeout=timedelta())
-            # The node is still passed if it has become protected, so that its Machine is kept.
-            protected = objects.node if objects.node and self._node_writer.protection_reason(objects.node) else None
-            result = self._deleter.remove(scheduled_machine, replace(objects, node=protected), without_drain, now)
+            without_node = replace(objects, location=replace(location, node=None))
+            result = self._deleter.remove(scheduled_machine, without_node, without_drain, now)
         removal_ended = result.done or bool(result.error) or steps.failed(Step.LEAVE)
         if node is not None and removal_ended and not steps.failed(Step.DISABLE_SCHEDULE):
             with steps.attempt(Step.CLEAR_REQUEST):
-                clear_request(self._client, node)
-        if node is not None and node.name == self._protection.own_node:
+                clear_request(location.cluster.client, node)
+        if node is not None and node.name == location.cluster.protection.own_node:
             # Delete the manager's own pod now that all urgent writes are sent. The next leader finishes the reclaim.
             with steps.attempt(Step.DELETE_PODS):
-                self._evictor.eject(node, keep=lambda _: False, force_after=self._force_after)
-        # Nothing repeats these steps once the reclaim is complete.
-        if result.done and not steps.failed(Step.CORDON, Step.DISABLE_SCHEDULE, Step.CLEAR_REQUEST):
+                location.cluster.evictor.eject(node, keep=lambda _: False, force_after=self._force_after)
+        # Nothing repeats these steps once the reclaim is complete. A node that outlives its Machine needs its cordon.
+        may_have_missed_node = location.is_cleanup_blocked and not scheduled_machine.deleting
+        if (
+            result.done
+            and not may_have_missed_node
+            and not steps.failed(Step.CORDON, Step.DISABLE_SCHEDULE, Step.CLEAR_REQUEST)
+        ):
             return BackendResult(reclaim=record.model_copy(update={"handled_at": now}))
         return _unfinished(replace(result, reclaim=record), steps, now)
 
     def _record(
         self,
         scheduled_machine: ScheduledMachine,
+        location: NodeLocation,
         node: CoreNode | None,
         request: ReclaimRequest,
         steps: StepRunner,
@@ -146,12 +135,12 @@ class CapiReclaimer:
         if not request.has_timestamp and node is not None:
             # The timestamp tells this request apart from later ones, so set it before recording the request.
             with steps.attempt(Step.RECORD):
-                set_request_time(self._node_writer, node, now)
+                set_request_time(location.cluster.node_writer, node, now)
                 return BackendResult(done=False, requeue_at=now)
             if not steps.describe_failures():  # The node has changed since it was read.
                 return _unfinished(BackendResult(), steps, now)
         if scheduled_machine.uid in self._recording:
-            self._eject(scheduled_machine, node, request, steps, disable_schedule=True)
+            self._eject(scheduled_machine, location, node, request, steps, disable_schedule=True)
         self._recording.add(scheduled_machine.uid)
         if not request.has_timestamp and node is not None:
             request = replace(request, requested_at=format_time(now))
@@ -161,6 +150,7 @@ class CapiReclaimer:
     def _eject(
         self,
         scheduled_machine: ScheduledMachine,
+        location: NodeLocation,
         node: CoreNode | None,
         request: ReclaimRequest,
         steps: StepRunner,
@@ -170,24 +160,26 @@ class CapiReclaimer:
         """Remove the agent, cordon the node, delete its pods and disable the schedule."""
         if node is not None:
             with steps.attempt(Step.REMOVE_AGENT):
-                node = self._agent_config.remove(node)
+                node = location.cluster.agent_config.remove(node)
             with steps.attempt(Step.CORDON):
                 patch = with_uid_annotation(node, scheduled_machine, reclaim_patch(node, "NoSchedule"))
-                node = self._node_writer.apply(node, patch)
+                node = location.cluster.node_writer.apply(node, patch)
             with steps.attempt(Step.DELETE_PODS):
-                self._evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
+                location.cluster.evictor.eject(
+                    node, keep=location.cluster.protection.is_own_pod, force_after=self._force_after
+                )
         if disable_schedule:
             with steps.attempt(Step.DISABLE_SCHEDULE):
                 self._disabler.disable(scheduled_machine, request.identity, request.reason)
         if node is not None and steps.failed(Step.DELETE_PODS):
             with steps.attempt(Step.CORDON):  # Let Kubernetes remove the pods instead.
-                self._node_writer.apply(node, reclaim_patch(node, "NoExecute"))
+                location.cluster.node_writer.apply(node, reclaim_patch(node, "NoExecute"))
 
-    def clear_handled_request(self, scheduled_machine: ScheduledMachine, node: CoreNode) -> None:
+    def clear_handled_request(self, scheduled_machine: ScheduledMachine, client: Client, node: CoreNode) -> None:
         """Remove the annotations of an already handled request from a node that is back in the cluster."""
         request = read_reclaim_request(node)
         if request is not None and _is_recorded(scheduled_machine, request):
-            clear_request(self._client, node)
+            clear_request(client, node)
 
 
 def _unfinished(result: BackendResult, steps: StepRunner, now: datetime) -> BackendResult:

@@ -14,6 +14,7 @@ from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.schedule.backend.base import MachineRefs
 from homelab_autoscaler.schedule.backend.capi.delete import abandon_hint, stuck_objects
+from homelab_autoscaler.schedule.backend.capi.locate import ENABLE_HINT
 from homelab_autoscaler.schedule.backend.capi.node import applied_taints
 from homelab_autoscaler.schedule.backend.capi.objects import (
     MachinePart,
@@ -25,7 +26,6 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import Condition
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
@@ -40,7 +40,9 @@ def status_refs(scheduled_machine: ScheduledMachine, objects: CapiObjects) -> Ma
     """
     status = scheduled_machine.status
     capi_machine = objects.machine
-    node = objects.node or objects.leftover_node
+    location = objects.location
+    node = location.node or location.leftover_node
+    taints = applied_taints(node) if node is not None else ()
 
     def ref(part: MachinePart, previous: ObjectRef | None) -> ObjectRef | None:
         existing = objects.part(part)
@@ -49,26 +51,22 @@ def status_refs(scheduled_machine: ScheduledMachine, objects: CapiObjects) -> Ma
         return previous if objects.owned else None
 
     return MachineRefs(
-        node=_node_ref(objects),
+        node=_node_ref(objects, status.node_ref),
+        workload_cluster=location.workload,
         provider_id=machine_provider_id(capi_machine) if capi_machine is not None else "",
         machine=ref(MachinePart.MACHINE, status.machine_ref),
         bootstrap=ref(MachinePart.BOOTSTRAP, status.bootstrap_ref),
         infrastructure=ref(MachinePart.INFRASTRUCTURE, status.infrastructure_ref),
-        taints=applied_taints(node) if node is not None else (),
+        taints=taints if location.problem is None else tuple(status.applied_node_taints),
     )
 
 
-def stored_refs(scheduled_machine: ScheduledMachine) -> MachineRefs:
-    """Return the references that are in the status now."""
-    status = scheduled_machine.status
-    return MachineRefs(
-        node=status.node_ref,
-        provider_id=status.provider_id,
-        machine=status.machine_ref,
-        bootstrap=status.bootstrap_ref,
-        infrastructure=status.infrastructure_ref,
-        taints=tuple(status.applied_node_taints),
-    )
+def reachable_conditions(objects: CapiObjects) -> tuple[Condition, ...]:
+    """Return the WorkloadClusterReachable condition, or () for a machine in the management cluster."""
+    location, condition_type = objects.location, MachineCondition.WORKLOAD_CLUSTER_REACHABLE
+    if location.problem is not None:
+        return (location.problem.condition(condition_type),)
+    return (new_condition(condition_type, True, MachineReason.REACHABLE),) if location.workload is not None else ()
 
 
 def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
@@ -76,9 +74,11 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
     stuck = stuck_objects(objects, now)
     if stuck:
         return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(scheduled_machine, stuck[0]))
-    capi_machine = objects.machine
+    capi_machine, location = objects.machine, objects.location
+    if location.problem is not None:
+        return location.problem.condition(MachineCondition.MACHINE_READY)
     if capi_machine is None:
-        leftover_note = f", but its node {objects.leftover_node.name} still exists" if objects.leftover_node else ""
+        leftover_note = f", but its node {location.leftover_node.name} still exists" if location.leftover_node else ""
         return _condition(False, MachineReason.NO_MACHINE, f"the Machine does not exist{leftover_note}")
     if capi_machine.deleting or not objects.node_name:
         state = "is being deleted" if capi_machine.deleting else "has no node yet"
@@ -92,10 +92,15 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
             MachineReason.MACHINE_NOT_READY,
             f'Machine "{capi_machine.name}" {state} ({status_summary(capi_machine) or no_status_hint})',
         )
-    if objects.node is None:  # The node is in another cluster, so its readiness is Unknown.
+    if objects.node is None:
+        fix = (
+            "Check that the kubeconfig Secret is for the cluster that the machine joined"
+            if location.workload is not None or scheduled_machine.spec.kubeconfig_secret_ref is not None
+            else f"A node in another cluster needs a kubeconfig Secret that the operator may read. {ENABLE_HINT}"
+        )
         text = (
-            f'node {objects.node_name} of Machine "{capi_machine.name}" is in another cluster. The schedule still '
-            "applies, and Cluster API drains the node"
+            f'cannot find node {objects.node_name} of Machine "{capi_machine.name}". The schedule still applies, and '
+            f"Cluster API drains the node. {fix}"
         )
         return _condition(None, MachineReason.WORKLOAD_CLUSTER, text)
     if observed_power(objects.node) is not PowerState.ON:
@@ -115,11 +120,13 @@ def _stuck_message(scheduled_machine: ScheduledMachine, obj: Unstructured) -> st
     )
 
 
-def _node_ref(objects: CapiObjects) -> ObjectRef | None:
-    node: CoreNode | None = objects.node
-    if node is None and objects.node_name:  # The node is in another cluster, so only its name is known.
-        return ObjectRef(api_version="v1", kind="Node", name=objects.node_name)
-    node = node or objects.leftover_node
+def _node_ref(objects: CapiObjects, stored: ObjectRef | None) -> ObjectRef | None:
+    if objects.is_node_missing:  # Keep a known UID, by which `NodeLocator` recognizes the node again.
+        is_known = stored is not None and stored.name == objects.node_name
+        return stored if is_known else ObjectRef(api_version="v1", kind="Node", name=objects.node_name)
+    if objects.location.problem is not None:
+        return stored
+    node = objects.node or objects.location.leftover_node
     return ObjectRef(api_version="v1", kind="Node", name=node.name, uid=node.uid) if node is not None else None
 
 

@@ -20,7 +20,7 @@ def machine_version(
     discovery: KindDiscovery,
     scheduled_machine: ScheduledMachine,
     cluster: Unstructured | None,
-    server_version: Callable[[ScheduledMachine], str],
+    server_version: Callable[[], str],
 ) -> str | None:
     """Return `spec.version`, or else the cluster's version. Return None if no source has a valid version.
 
@@ -42,7 +42,7 @@ def machine_version(
             yield control_plane.status.get("version") if control_plane else None
             yield as_dict(cluster.spec.get("topology")).get("version")
             yield control_plane.spec.get("version") if control_plane else None
-        yield server_version(scheduled_machine)
+        yield server_version()
 
     valid = (text for text in candidates() if isinstance(text, str) and is_kubernetes_version(text))
     return next((f"v{text.removeprefix('v')}" for text in valid), None)

@@ -1,0 +1,91 @@
+"""Gives the reconciles of Cluster API machines their own workers, because they may wait for a workload cluster.
+
+The schedule controller still receives all watch events, and forwards the requests for these machines. A slow cluster
+therefore never delays a slot. It occupies at most one of the other workers.
+"""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_autoscaler.runtime import ControllerBuilder, Result
+from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
+from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import kubeconfig_ref
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.runtime import Manager, Reconciler, Request
+
+_MIN_WORKERS: Final = 8
+_BUSY_RETRY_SECONDS: Final = 0.2
+
+
+def new_workload_clusters(manager: Manager, deps: ControllerDependencies) -> WorkloadClusters:
+    """Create the connection cache, which the manager closes when it stops."""
+    clusters = WorkloadClusters(
+        clock=deps.clock,
+        write_check=manager.leadership.check,
+        allowed_nodes=deps.options.allowed_nodes,
+        agent_namespace=deps.options.agent_namespace,
+        drain_step=deps.settings.drain_interval,
+    )
+    manager.add(clusters)
+    return clusters
+
+
+class _OnePerCluster:
+    """Runs at most one reconcile at a time for each kubeconfig Secret."""
+
+    def __init__(self, deps: ControllerDependencies, clusters: WorkloadClusters, inner: Reconciler) -> None:
+        self._deps = deps
+        self._clusters = clusters
+        self._inner = inner
+        self._lock = threading.Lock()
+        self._busy: set[tuple[str, str]] = set()
+
+    def reconcile(self, request: Request) -> Result:
+        machine = self._deps.scheduled_machines.get(request.name, request.namespace)
+        if machine is None or machine.spec.slot_ref is not None:
+            self._clusters.release(request)
+            return Result()
+        secret = (machine.namespace, kubeconfig_ref(machine).name)
+        with self._lock:
+            if secret in self._busy:
+                return Result(requeue_after=_BUSY_RETRY_SECONDS)
+            self._busy.add(secret)
+        try:
+            return self._inner.reconcile(request)
+        finally:
+            with self._lock:
+                self._busy.remove(secret)
+
+
+class ClusterApiForwarder:
+    """Registers the controller for Cluster API machines, and forwards their requests to it.
+
+    Args:
+        inner: The reconciler of all ScheduledMachines.
+    """
+
+    def __init__(
+        self, manager: Manager, deps: ControllerDependencies, clusters: WorkloadClusters, inner: Reconciler
+    ) -> None:
+        self._deps = deps
+        self._inner = inner
+        self._controller = (
+            ControllerBuilder(manager, "cluster-api-schedule")
+            .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
+            .with_options(workers=max(_MIN_WORKERS, deps.options.workers))
+            .complete(_OnePerCluster(deps, clusters, inner))
+        )
+        clusters.enqueue = self._controller.enqueue
+
+    def reconcile(self, request: Request) -> Result:
+        """Reconcile the ScheduledMachine of a slot, or forward the request."""
+        machine = self._deps.scheduled_machines.get(request.name, request.namespace)
+        if machine is None or machine.spec.slot_ref is not None:
+            return self._inner.reconcile(request)
+        self._controller.enqueue(request)
+        return Result()
