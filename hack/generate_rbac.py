@@ -19,6 +19,7 @@ from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_a
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.agent import agent_policies
 from homelab_autoscaler.install.policies.builder import policy_manifests
+from homelab_autoscaler.install.policies.kubeconfigs import kubeconfigs_policy
 from homelab_autoscaler.install.policies.operator import cluster_api_policy
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
 from homelab_autoscaler.install.roles import (
@@ -27,7 +28,9 @@ from homelab_autoscaler.install.roles import (
     all_namespaces_roles,
     autoscaler_roles,
     cluster_api_roles,
+    kubeconfig_roles,
     manager_roles,
+    workload_cluster_roles,
     pool_roles,
     web_ui_roles,
 )
@@ -63,6 +66,8 @@ def rendered() -> dict[Path, str]:
         CONFIG / "components" / "all-namespaces" / "role.yaml": all_namespaces_roles(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(InstallNamespaces()),
         CONFIG / "components" / "web-ui" / "role.yaml": web_ui_roles(InstallNamespaces()),
+        CONFIG / "components" / "workload-clusters" / "role.yaml": kubeconfig_roles(InstallNamespaces()),
+        CONFIG / "workload-cluster" / "role.yaml": workload_cluster_roles(),
         CONFIG / "agent" / "role.yaml": agent_roles(InstallNamespaces()),
     }
     agent = {
@@ -72,6 +77,7 @@ def rendered() -> dict[Path, str]:
     policies = {
         CONFIG / "rbac" / "policies.yaml": default_policies(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "policy.yaml": [cluster_api_policy(InstallNamespaces())],
+        CONFIG / "components" / "workload-clusters" / "policy.yaml": [kubeconfigs_policy(InstallNamespaces())],
         CONFIG / "agent" / "policy.yaml": agent_policies(),
         CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces()),
     }

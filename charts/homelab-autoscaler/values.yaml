@@ -166,6 +166,11 @@ clusterAPI:
   enabled: false
   # Namespaces in which the operator can write Cluster API objects. Empty allows all.
   namespaces: []
+  workloadClusters:
+    # Drain, taint and reclaim nodes in other clusters. Allows the operator to read their kubeconfig Secrets.
+    enabled: false
+    # Names of the kubeconfig Secrets that the operator can read. Empty allows all Secrets in all namespaces.
+    secretNames: []
 
 certManager:
   # Get the webhook certificate from cert-manager instead of the built-in CA.

@@ -16,6 +16,7 @@ resources:
 #   - ../components/all-namespaces
 #   - ../components/cert-manager
 #   - ../components/cluster-api
+#   - ../components/workload-clusters
 #   - ../components/cluster-autoscaler
 #   - ../components/dry-run
 #   - ../components/allow-control-plane

@@ -29,13 +29,15 @@ COMPONENTS = {
     "components/wake-on-lan": ".Values.wakeOnLan.enabled",
     "components/web-ui": ".Values.webUI.enabled",
     "components/webhook-client-auth": ".Values.webhookClientAuth.enabled",
+    "components/workload-clusters": ".Values.clusterAPI.workloadClusters.enabled",
     "prometheus": ".Values.serviceMonitor.enabled",
 }
 """The Helm value that enables each folder."""
-_OTHER_FOLDERS = {"default", "agent", "agent-older-kernels", "samples", "components/guaranteed"}
-"""Folders that `read_config` handles explicitly, and two that the chart omits.
+_OTHER_FOLDERS = {"default", "agent", "agent-older-kernels", "samples", "components/guaranteed", "workload-cluster"}
+"""Folders that `read_config` handles explicitly, and three that the chart omits.
 
 A chart cannot install `samples` together with their CRDs, and the `resources` value replaces `components/guaranteed`.
+`workload-cluster` is for another cluster.
 """
 
 

@@ -131,6 +131,9 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("ValidatingAdmissionPolicy", CLUSTER_API_POLICY): {
         "spec variables 0 expression": _cel_list("clusterAPI.namespaces")
     },
+    ("ClusterRole", f"{MANAGER}-kubeconfigs"): {
+        "rules 0 resourceNames": Block(".Values.clusterAPI.workloadClusters.secretNames")
+    },
     # The operator and `doctor` look it up by this fixed name.
     ("ValidatingWebhookConfiguration", MANAGER): {"metadata name": MANAGER},
     ("NetworkPolicy", MANAGER): {

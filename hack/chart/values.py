@@ -203,6 +203,17 @@ VALUES = (
         {"items": _NAME, "uniqueItems": True},
     ),
     ChartValue(
+        "clusterAPI.workloadClusters.enabled",
+        False,
+        "Drain, taint and reclaim nodes in other clusters. Allows the operator to read their kubeconfig Secrets.",
+    ),
+    ChartValue(
+        "clusterAPI.workloadClusters.secretNames",
+        [],
+        "Names of the kubeconfig Secrets that the operator can read. Empty allows all Secrets in all namespaces.",
+        {"items": {"type": "string", "minLength": 1}, "uniqueItems": True},
+    ),
+    ChartValue(
         "certManager.enabled", False, "Get the webhook certificate from cert-manager instead of the built-in CA."
     ),
     ChartValue(

@@ -278,3 +278,22 @@ CLUSTER_API_PERMISSIONS: Final = (
 The kinds of the installed Cluster API providers are not known in advance, so the bootstrap, control plane and
 infrastructure API groups use a wildcard.
 """
+
+KUBECONFIG_PERMISSIONS: Final = (
+    Permission(PermissionScope.CLUSTER, "", "secrets", ("get",), "the kubeconfigs of workload clusters"),
+)
+"""Needed to reach workload clusters. The Kustomize component `workload-clusters` grants it."""
+
+WORKLOAD_CLUSTER_PERMISSIONS: Final = (
+    Permission(
+        PermissionScope.CLUSTER,
+        "",
+        "nodes",
+        ("get", "list", "patch", "watch"),
+        "reachability check; reclaim requests; cordon, taints and the agent's label",
+    ),
+    Permission(PermissionScope.CLUSTER, "", "pods", ("delete", "list"), "drain; reclaim; state of the agents"),
+    Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
+    *(permission for permission in MANAGER_PERMISSIONS if permission.scope is PermissionScope.AGENTS),
+)
+"""What the user of a kubeconfig needs in a workload cluster. config/workload-cluster grants it to a ServiceAccount."""

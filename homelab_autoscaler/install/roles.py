@@ -13,8 +13,10 @@ from homelab_api import names
 from homelab_autoscaler.install.permissions import (
     AGENT_PERMISSIONS,
     CLUSTER_API_PERMISSIONS,
+    KUBECONFIG_PERMISSIONS,
     MANAGER_PERMISSIONS,
     WEB_UI_PERMISSIONS,
+    WORKLOAD_CLUSTER_PERMISSIONS,
     Permission,
     PermissionScope,
 )
@@ -34,6 +36,8 @@ POOLS_NAMESPACE: Final = "homelab-pools"
 """The default namespace for pools."""
 AGENT: Final = "reclaim-agent"
 """The name of the agent's ServiceAccount and DaemonSet."""
+REMOTE_MANAGER: Final = f"{MANAGER}-remote"
+"""The name of the operator's ServiceAccount and roles in a workload cluster."""
 
 AUTOSCALER: Final = "homelab-cluster-autoscaler"
 """The name of the bundled Cluster Autoscaler's Deployment, ServiceAccount, roles and Lease. Not the upstream name."""
@@ -161,6 +165,21 @@ def all_namespaces_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
 def cluster_api_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return the ClusterRole and binding for managing Cluster API machines."""
     return _grant_to_manager("cluster-api", CLUSTER_API_PERMISSIONS, _CLUSTER_WIDE, namespaces)
+
+
+def kubeconfig_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the ClusterRole and binding for reading the kubeconfigs of workload clusters."""
+    return _grant_to_manager("kubeconfigs", KUBECONFIG_PERMISSIONS, _CLUSTER_WIDE, namespaces)
+
+
+def workload_cluster_roles() -> list[JsonObject]:
+    """Return the ServiceAccount for a restricted kubeconfig of a workload cluster, with its roles and bindings."""
+    subject = _service_account_subject(REMOTE_MANAGER, names.AGENT_NAMESPACE)
+    metadata = {"name": REMOTE_MANAGER, "namespace": names.AGENT_NAMESPACE}
+    objects: list[JsonObject] = [{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}]
+    for scope, namespace in ((PermissionScope.CLUSTER, _CLUSTER_WIDE), (PermissionScope.AGENTS, names.AGENT_NAMESPACE)):
+        objects += _role_and_binding(REMOTE_MANAGER, _in_scope(scope, WORKLOAD_CLUSTER_PERMISSIONS), namespace, subject)
+    return objects
 
 
 def web_ui_roles(namespaces: InstallNamespaces) -> list[JsonObject]:

@@ -21,6 +21,9 @@
 {{- if and $extra (not .Values.allNamespaces.enabled) }}
   {{- fail (printf "allNamespaces.namespaces is %v, but the operator manages only pools.namespace. Set allNamespaces.enabled=true." $extra) }}
 {{- end }}
+{{- if and .Values.clusterAPI.workloadClusters.enabled (not .Values.clusterAPI.enabled) }}
+  {{- fail "clusterAPI.workloadClusters.enabled is true, but only Cluster API machines can join a workload cluster. Set clusterAPI.enabled=true." }}
+{{- end }}
 {{- if .Values.clusterAutoscaler.enabled }}
   {{- range $value, $name := dict "nameOverride" .Values.nameOverride "fullnameOverride" .Values.fullnameOverride "serviceAccount.name" .Values.serviceAccount.name }}
     {{- if or (eq $name "homelab-cluster-autoscaler") (and (eq $value "nameOverride") (eq $name "cluster-autoscaler")) }}

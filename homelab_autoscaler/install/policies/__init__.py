@@ -1,7 +1,7 @@
 """All ValidatingAdmissionPolicies. They enforce what RBAC cannot express, also while the operator is down.
 
 `default_policies` lists the policies of every installation. The generated manifests and `doctor` use that list.
-The agent, Wake-on-LAN and Cluster API components add their own policies. See docs/security/threat-model.md.
+Optional components add their own policies. See docs/security/threat-model.md.
 """
 
 from __future__ import annotations

@@ -17,6 +17,7 @@ COMPONENTS = [
     "components/high-availability",
     "components/cert-manager",
     "components/cluster-api",
+    "components/workload-clusters",
     "components/notifications",
     "components/web-ui",
     "components/webhook-client-auth",
@@ -77,6 +78,7 @@ def test_each_component_builds_on_default_install(component, tmp_path):
     assert ("--all-namespaces" in arguments) == ("all-namespaces" in component)
     assert ("--webhook-cert-dir=/etc/webhook" in arguments) == ("cert-manager" in component)
     assert ("--cluster-api" in arguments) == ("cluster-api" in component)
+    assert ("--workload-clusters" in arguments) == ("workload-clusters" in component)
     resources = deployment["spec"]["template"]["spec"]["containers"][0]["resources"]
     assert (resources["requests"] == resources["limits"]) == ("guaranteed" in component)
     assert (deployment["spec"]["replicas"] == 2) == ("high-availability" in component)

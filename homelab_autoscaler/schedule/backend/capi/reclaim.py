@@ -88,7 +88,7 @@ class CapiReclaimer:
         steps = StepRunner(self._clock)
         record = scheduled_machine.status.reclaim
         if record is None or not _is_recorded(scheduled_machine, request):
-            return self._record(scheduled_machine, location, node, request, steps, now)
+            return self._record(scheduled_machine, location, node, request, steps, now=now)
         self._recording.discard(scheduled_machine.uid)
         record = with_disabled_generation(scheduled_machine, record)
         # `disabled_generation` is set once the schedule shows that it was disabled. Never disable it a second time,
@@ -129,6 +129,7 @@ class CapiReclaimer:
         node: CoreNode | None,
         request: ReclaimRequest,
         steps: StepRunner,
+        *,
         now: datetime,
     ) -> BackendResult:
         """Return the record of a new request for the status. If an earlier record was not stored, also eject."""

@@ -103,9 +103,9 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
             f"Cluster API drains the node. {fix}"
         )
         return _condition(None, MachineReason.WORKLOAD_CLUSTER, text)
-    if observed_power(objects.node) is not PowerState.ON:
-        return _condition(False, MachineReason.NODE_NOT_READY, f"node {objects.node.name} is not ready")
-    return _condition(True, MachineReason.MACHINE_READY, f"node {objects.node.name} is ready")
+    is_ready = observed_power(objects.node) is PowerState.ON
+    reason = MachineReason.MACHINE_READY if is_ready else MachineReason.NODE_NOT_READY
+    return _condition(is_ready, reason, f"node {objects.node.name} is {'ready' if is_ready else 'not ready'}")
 
 
 def _stuck_message(scheduled_machine: ScheduledMachine, obj: Unstructured) -> str:

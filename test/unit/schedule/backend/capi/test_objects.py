@@ -8,6 +8,7 @@ from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef, ScheduledMachine
 from homelab_api.meta import ResourceInfo
 from homelab_autoscaler.schedule.backend.capi.discovery import model_for
+from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
 from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 from homelab_autoscaler.schedule.backend.capi.objects import (
     DeletionTimeouts,
@@ -229,13 +230,13 @@ def test_machine_ready_condition_follows_the_machine_and_its_node(make, deleted,
     progress = {"phase": "Running", "conditions": [{"type": "Deleting", "message": "draining"}]}
     body = machine("v1beta2", {}, progress, finalizers=["a", "b"], deletionTimestamp=deleted and make.at(deleted))
     node = make.node(ready) if ready else None
-    found = CapiObjects(((MachinePart.MACHINE, body),), node=node, node_name=node.name if node else "")
+    found = CapiObjects(((MachinePart.MACHINE, body),), node_name=node.name if node else "", location=NodeLocation(node=node))
     result = machine_ready_condition(scheduled_machine(), found, make.now)
     assert (result.status, result.reason, result.message) == (status, reason, message)
 
 
 def test_status_names_a_leftover_node_unless_the_machine_has_a_node_in_another_cluster(make):
-    left = CapiObjects(leftover_node=make.node())
+    left = CapiObjects(location=NodeLocation(leftover_node=make.node()))
     result = machine_ready_condition(scheduled_machine(), left, make.now)
     assert (result.status, result.message) == (
         "False",
@@ -245,7 +246,7 @@ def test_status_names_a_leftover_node_unless_the_machine_has_a_node_in_another_c
     remote = CapiObjects(
         ((MachinePart.MACHINE, machine("v1beta2", {"providerID": "metal://1"})),),
         node_name="far",
-        leftover_node=left.leftover_node,
+        location=left.location,
     )
     refs = status_refs(scheduled_machine(), remote)
     assert (refs.node.name, refs.node.uid, refs.provider_id) == ("far", "", "metal://1")
