@@ -30,9 +30,9 @@ from homelab_autoscaler.install.roles import (
     cluster_api_roles,
     kubeconfig_roles,
     manager_roles,
-    workload_cluster_roles,
     pool_roles,
     web_ui_roles,
+    workload_cluster_roles,
 )
 
 if TYPE_CHECKING:

@@ -40,6 +40,7 @@ class DoctorCheck(StrEnum):
     NODE_OBJECTS = "NodeObjects"
     RECLAIM_AGENT = "ReclaimAgent"
     SCHEDULE_PROVIDERS = "ScheduleProviders"
+    WORKLOAD_CLUSTERS = "WorkloadClusters"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import Severity, sanitize_message
+from homelab_api.fivespot.v1beta1 import MachineCondition
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, PowerState, SlotCondition
 from homelab_autoscaler.claim.sources import source_of
@@ -230,6 +231,28 @@ def check_schedule_providers(state: DoctorState) -> Iterator[Finding]:
     ]
     if answers:  # Most installations use no schedule provider.
         yield from findings or [check.passed(f"The schedule providers of {len(answers)} schedule(s) give an answer.")]
+
+
+def check_workload_clusters(state: DoctorState) -> Iterator[Finding]:
+    """Report the Cluster API machines whose workload cluster cannot be used, or has no ready reclaim agent."""
+    check = DoctorCheck.WORKLOAD_CLUSTERS
+    reported = [
+        (f"sm/{state.name_of(obj)}", entry)
+        for obj in state.schedules or ()
+        for entry in obj.status.conditions
+        if entry.type in {MachineCondition.WORKLOAD_CLUSTER_REACHABLE, MachineCondition.AGENT_READY}
+    ]
+    findings = [
+        (check.warning if entry.type == MachineCondition.AGENT_READY else check.failed)(
+            sanitize_message(f"{entry.reason}: {entry.message}"),
+            subject,
+            fix=f"See docs/reference/reasons.md#{entry.type.lower()}.",
+        )
+        for subject, entry in reported
+        if entry.status != "True"
+    ]
+    if count := len({subject for subject, _ in reported}):  # Most installations have no workload cluster.
+        yield from findings or [check.passed(f"The operator can reach the workload clusters of {count} machine(s).")]
 
 
 def check_conditions(state: DoctorState) -> Iterator[Finding]:

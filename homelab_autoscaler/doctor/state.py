@@ -125,7 +125,8 @@ class DoctorState:
         kubelet_leases: The kubelet Leases by node name, or None if they may not be read.
         autoscaler: Cluster Autoscaler's Deployment, or None if it is missing or may not be read.
         agent_pods: The pods of the reclaim agents, or None if they may not be read.
-        schedules: The ScheduledMachines in the pools' namespaces, or None if they may not be read.
+        schedules: The ScheduledMachines in the pools' namespaces and, if permitted, the Cluster API ones in all
+            namespaces. None if they may not be read.
         previous_controller: A message if the controller of homecluster-dev/homelab-autoscaler is known to run.
         has_previous_webhook: Whether that project's webhook configuration is known to exist.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
@@ -156,8 +157,9 @@ class DoctorState:
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
 
     def name_of(self, obj: KubeObject) -> str:
-        """Return the object's name, with its namespace if several namespaces are checked."""
-        return f"{obj.namespace}/{obj.name}" if len(self.target.namespaces) > 1 else obj.name
+        """Return the object's name, with its namespace unless that is the only one checked."""
+        is_ambiguous = len(self.target.namespaces) > 1 or obj.namespace not in {"", *self.target.namespaces}
+        return f"{obj.namespace}/{obj.name}" if is_ambiguous else obj.name
 
 
 def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> DoctorState:
@@ -193,7 +195,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         kubelet_leases=None if leases is None else {lease.name: lease for lease in leases},
         autoscaler=_read_autoscaler(client, target),
         agent_pods=_read_if_permitted(lambda: list_agent_pods(client, names.AGENT_NAMESPACE)),
-        schedules=_read_if_permitted(lambda: list_in_pools(client, ScheduledMachine, target)),
+        schedules=_read_if_permitted(lambda: _list_schedules(client, target)),
         previous_controller=ControllerDetector(client, HOMECLUSTER).describe_active_controller(clock.now()),
         has_previous_webhook=bool(
             _read_if_available(lambda: client.get(ValidatingWebhookConfiguration, PREVIOUS_WEBHOOK))
@@ -208,6 +210,15 @@ def list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple[
         return tuple(obj for namespace in target.namespaces for obj in client.list(kind, namespace).items)
     except KindNotServedError:
         return ()  # The check of the CRDs reports this.
+
+
+def _list_schedules(client: Client, target: DoctorTarget) -> Sequence[ScheduledMachine]:
+    """Also list the Cluster API machines of other namespaces, which usually have no pool."""
+    try:
+        schedules = client.list(ScheduledMachine).items
+    except (ForbiddenError, KindNotServedError):
+        return list_in_pools(client, ScheduledMachine, target)
+    return [obj for obj in schedules if obj.namespace in target.namespaces or obj.spec.slot_ref is None]
 
 
 def _read_enforced_policies(client: Client) -> frozenset[str]:

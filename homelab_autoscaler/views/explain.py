@@ -405,7 +405,7 @@ def explain_capi_machine(machine: ScheduledMachine, commands: CommandBuilder) ->
 
     Only the ScheduledMachine is used, so the user needs no permissions for Cluster API resources.
     """
-    status, reclaim = machine.status, machine.status.reclaim
+    status, reclaim, workload = machine.status, machine.status.reclaim, machine.status.workload_cluster
     schedule_messages = (entry.message for entry in status.conditions if entry.type == MachineCondition.SCHEDULED)
     next_step = _sentence(next(schedule_messages, "the machine follows its schedule"))
     if status.phase is None:
@@ -434,6 +434,7 @@ def explain_capi_machine(machine: ScheduledMachine, commands: CommandBuilder) ->
         actions=() if machine.deleting else (_capi_action(machine, commands),),
         details=(
             Line("Cluster", sanitize_message(machine.spec.cluster_name or "unknown")),
+            *([Line("Kubeconfig", sanitize_message(f"Secret {workload.secret_name}"))] if workload else []),
             Line("Node", sanitize_message(status.node_ref.name) if status.node_ref else "none"),
         ),
     )

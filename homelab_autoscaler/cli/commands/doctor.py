@@ -58,6 +58,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     devices.check_mac_addresses,
     pool.check_reclaim_agents,
     pool.check_schedule_providers,
+    pool.check_workload_clusters,
     pool.check_conditions,
     autoscaler.check_autoscaler,
 )

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sys
+from contextlib import closing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from homelab_api import names
+from homelab_api.conditions import sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine, enabled_patch
 from homelab_api.meta import ObjectMeta
@@ -40,11 +42,19 @@ from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, mach
 from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_ejection
 from homelab_autoscaler.lifecycle.snapshot import recorded_node_name
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS, field_disabled_by_reclaim
-from homelab_autoscaler.runtime import AlreadyExistsError, ForbiddenError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, Client, ForbiddenError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime.client import NO_RETRY
+from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import (
+    KubeconfigError,
+    kubeconfig_ref,
+    read_kubeconfig,
+)
+from homelab_autoscaler.schedule.backend.capi.workload.transport import GuardedTransport
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from homelab_autoscaler.cli.cluster import Cluster
-    from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.views.machine import MachineObjects
 
 
@@ -88,13 +98,15 @@ def reclaim(
     with open_cluster(kubeconfig, context, namespace) as cluster:
         targets = _find_machines(cluster, machines, waits=seconds is not None)
         for target in targets:
-            typer.echo(_describe_pods_to_delete(cluster.client, target), err=True)
+            with _node_client(cluster, target) as client:
+                typer.echo(_describe_pods_to_delete(client, target), err=True)
         if not yes:
             _confirm([target.name for target in targets])
 
         def reclaim_target(target: Node | ScheduledMachine) -> Goal | None:
             if isinstance(target, ScheduledMachine):
-                _reclaim_capi_machine(cluster.client, target, reason)
+                with _node_client(cluster, target) as client:
+                    _reclaim_capi_machine(client, target, reason)
                 typer.echo(
                     f"{target.name} reclaimed. To undo this, run `{cluster.command('return', f'sm/{target.name}')}`."
                 )
@@ -112,6 +124,24 @@ def _find_machines(cluster: Cluster, machines: list[str], *, waits: bool) -> lis
     if waits and any(isinstance(target, ScheduledMachine) for target in targets):
         raise UsageError("--wait is not supported for Cluster API machines. Run the command without it.")
     return targets
+
+
+@contextmanager
+def _node_client(cluster: Cluster, target: Node | ScheduledMachine) -> Iterator[Client]:
+    """Yield a client for the cluster of the machine's node. For a workload cluster, the user must read its Secret."""
+    if isinstance(target, Node) or (workload := target.status.workload_cluster) is None:
+        yield cluster.client
+        return
+    ref = kubeconfig_ref(target, workload.secret_name.removesuffix("-kubeconfig"))
+    try:
+        transport = GuardedTransport(read_kubeconfig(cluster.client, target.namespace, ref), cluster.clock)
+        with closing(Client(transport.config, cluster.clock, transport=transport, retry=NO_RETRY)) as client:
+            yield client
+    except (ApiError, KubeconfigError) as error:
+        raise CommandError(
+            f'cannot reclaim sm/{target.name} with the kubeconfig in Secret "{ref.name}": {sanitize_message(str(error))}. '
+            f"In the workload cluster, you can annotate its node with {names.ANNOTATION_RECLAIM_REQUESTED}=true instead."
+        ) from None
 
 
 def _describe_pods_to_delete(client: Client, target: Node | ScheduledMachine) -> str:

@@ -36,8 +36,13 @@ class ClusterApi:
         kinds: The API resources of the selected version.
     """
 
-    def __init__(self, version: str = "v1beta2") -> None:
+    def __init__(self, version: str = "v1beta2", workload: Callable[[str], ApiClient] | None = None) -> None:
         """Select the API version. Nothing runs until the cluster starts.
+
+        Args:
+            version: The API version.
+            workload: Given a user name, returns a client for the cluster that all machines join. With None, they join
+                the cluster in which Cluster API runs.
 
         Raises:
             ValueError: The version is not supported.
@@ -45,6 +50,7 @@ class ClusterApi:
         if version not in VERSIONS:
             raise ValueError(f'unsupported Cluster API version "{version}". Use {" or ".join(VERSIONS)}')
         self.kinds = ClusterApiKinds(version)
+        self._workload = workload
         self._tasks: list[asyncio.Task[None]] = []
         self._chassis_controller: ChassisController | None = None
         """The infrastructure provider, which runs a simulated machine for each SimulatedChassis object."""
@@ -55,16 +61,25 @@ class ClusterApi:
         await self._install_crds(client)
         informers = InformerSet(client, cluster.clock)
         shared_args = (cluster.clock, informers, self.kinds)
-        self._chassis_controller = ChassisController(cluster.client, *shared_args, cluster.timings)
+        node_client_for = self._workload or cluster.client
+        node_client = node_client_for(USER)
+        node_informers = InformerSet(node_client, cluster.clock)
+        provider = cluster.client(f"system:serviceaccount:capi-system:{ChassisController.component}")
+        self._chassis_controller = ChassisController(
+            provider, *shared_args, cluster.timings, client_for=node_client_for
+        )
         controllers: tuple[Any, ...] = (
             ClusterController(client, *shared_args),
-            MachineController(client, *shared_args, cluster.timings.factor),
+            MachineController(
+                client, *shared_args, cluster.timings.factor, node_client=node_client, nodes=node_informers
+            ),
             BootstrapController(cluster.client("system:serviceaccount:capi-system:simulated-bootstrap"), *shared_args),
             self._chassis_controller,
         )
         for controller in controllers:
             self._spawn(controller.component, controller.run, cluster)
         self._spawn("informers of Cluster API", informers.run, cluster)
+        self._spawn("node informer of Cluster API", node_informers.run, cluster)
         return {}
 
     async def close(self) -> None:

@@ -49,14 +49,26 @@ class MachineController(Controller[ObjectKey]):
     component = "machine-controller"
 
     def __init__(
-        self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: ClusterApiKinds, speedup: float
+        self,
+        client: ApiClient,
+        clock: SandboxClock,
+        informers: InformerSet,
+        kinds: ClusterApiKinds,
+        speedup: float,
+        *,
+        node_client: ApiClient,
+        nodes: InformerSet,
     ) -> None:
-        """Create the controller. `speedup` is how many times faster than real time the simulation runs."""
+        """Create the controller. `speedup` is how many times faster than real time the simulation runs.
+
+        `node_client` and `nodes` are for the cluster that the machines join.
+        """
         super().__init__(client, clock, informers)
         self._kinds = kinds
         self._requeue_seconds = _REQUEUE_SECONDS / speedup
         self._machines = self.informer(kinds.machine)
-        self._nodes = self.informer(resources.NODES)
+        self._node_client = node_client
+        self._nodes = nodes.get(resources.NODES)
         self.informer(kinds.cluster).on_change(lambda old, new: self._cluster_changed(new or old))
         self._machines.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
         for resource in (kinds.bootstrap, kinds.chassis):
@@ -197,7 +209,7 @@ class MachineController(Controller[ObjectKey]):
         node_name = (objects.status(machine).get("nodeRef") or {}).get("name") if has_control_plane else None
         if (
             node_name
-            and await ignore_not_found(self.client.get(resources.path(resources.NODES, name=node_name))) is None
+            and await ignore_not_found(self._node_client.get(resources.path(resources.NODES, name=node_name))) is None
         ):
             node_name = None
         pending = await self._drain_and_detach(machine, node_name) if node_name else None
@@ -214,7 +226,7 @@ class MachineController(Controller[ObjectKey]):
                 await self._set_deleting_condition(machine, f"{resource.kind} {reference['name']} is being deleted")
                 return self._requeue_seconds
         if node_name:
-            await ignore_not_found(self.client.delete(resources.path(resources.NODES, name=node_name)))
+            await ignore_not_found(self._node_client.delete(resources.path(resources.NODES, name=node_name)))
         await remove_finalizer(self.client, resources.path(self._kinds.machine, *objects.key(machine)), FINALIZER)
         return None
 
@@ -224,13 +236,13 @@ class MachineController(Controller[ObjectKey]):
         if SKIP_DRAIN not in machine_annotations and not await self._start_or_check_timeout(
             machine, timeout_field="nodeDrainTimeout", start_field="nodeDrainStartTime"
         ):
-            remaining = await drain(self.client, node_name)
+            remaining = await drain(self._node_client, node_name)
             if remaining:
                 return f"drain of node {node_name} is not completed: {', '.join(remaining)}"
         if SKIP_DETACH not in machine_annotations and not await self._start_or_check_timeout(
             machine, timeout_field="nodeVolumeDetachTimeout", start_field="waitForNodeVolumeDetachStartTime"
         ):
-            volumes = await volume_attachments(self.client, node_name)
+            volumes = await volume_attachments(self._node_client, node_name)
             if volumes:
                 return f"volumes are attached to node {node_name}: {', '.join(volumes)}"
         return None

@@ -77,14 +77,16 @@ class ChassisController(Controller[ObjectKey]):
 
     def __init__(
         self,
-        client_for: Callable[[str], ApiClient],
+        client: ApiClient,
         clock: SandboxClock,
         informers: InformerSet,
         kinds: ClusterApiKinds,
         timings: Timings,
+        *,
+        client_for: Callable[[str], ApiClient],
     ) -> None:
-        """Create the controller. `client_for` returns the client of a user name. Each kubelet has its own."""
-        super().__init__(client_for(f"system:serviceaccount:capi-system:{self.component}"), clock, informers)
+        """Create the controller. `client_for` returns the client of a kubelet, given its user name."""
+        super().__init__(client, clock, informers)
         self._client_for = client_for
         self._kinds = kinds
         self._timings = timings

@@ -1,5 +1,6 @@
 """A virtual cluster whose operator runs with `--cluster-api`."""
 
+from contextlib import suppress
 from dataclasses import replace
 
 from virtual.cluster import VirtualCluster, run_sync
@@ -8,7 +9,7 @@ from capi.backend_harness import capi_cluster_body, scheduled_machine_body
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.client import ignore_not_found
@@ -17,11 +18,26 @@ from kube_sandbox.client import ignore_not_found
 class CapiCluster(VirtualCluster):
     """A virtual cluster with Cluster API. Its ScheduledMachine and that machine's Node are both named `web`."""
 
-    def __init__(self, version="v1beta2"):
-        capi = ClusterApi(version)
+    def __init__(self, version="v1beta2", workload=None):
+        capi = ClusterApi(version, workload)
         super().__init__(companions=(capi,))
         self.kinds = capi.kinds
         self.assembly = replace(self.assembly, cluster_api=True)
+
+    @property
+    def node_server(self):
+        """The API server of the cluster that the machine joins."""
+        return self.plane.server
+
+    @property
+    def node_client(self):
+        """An administrator's client for that cluster."""
+        return self.client
+
+    def _get_from_node_cluster(self, kind, name, namespace):
+        with suppress(NotFoundError):
+            return self.node_client.get(kind, name, namespace)
+        return None
 
     def define(self, *, keep_nodes=False, agent_namespace=True, **spec):
         """Create the Cluster API Cluster and the ScheduledMachine."""
@@ -48,7 +64,7 @@ class CapiCluster(VirtualCluster):
         return is_ready and not self.web_node.spec.unschedulable
 
     def patch_node_metadata(self, **metadata):
-        self.client.patch(CoreNode, "web", None, MergePatch({"metadata": metadata}))
+        self.node_client.patch(CoreNode, "web", None, MergePatch({"metadata": metadata}))
 
     def request_reclaim(self):
         """Annotate the Node with a reclaim request."""
@@ -63,7 +79,7 @@ class CapiCluster(VirtualCluster):
 
     @property
     def web_node(self):
-        return self.get(CoreNode, "web", None)
+        return self._get_from_node_cluster(CoreNode, "web", None)
 
     def capi_objects(self):
         """Return the kinds among Machine, bootstrap and infrastructure whose object exists."""
@@ -73,4 +89,6 @@ class CapiCluster(VirtualCluster):
     def has_agent_config(self):
         """Return whether the reclaim agent's Node label or ConfigMap exists."""
         labelled = self.web_node is not None and names.LABEL_RECLAIM_AGENT in self.web_node.metadata.labels
-        return labelled or self.get(ConfigMap, "reclaim-agent-web", names.AGENT_NAMESPACE) is not None
+        return (
+            labelled or self._get_from_node_cluster(ConfigMap, "reclaim-agent-web", names.AGENT_NAMESPACE) is not None
+        )

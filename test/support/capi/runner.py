@@ -10,6 +10,7 @@ from virtual.operator import OperatorKilled
 
 from capi.cluster import CapiCluster
 from capi.monitor import CAPI_RESOURCES, CapiMonitor
+from capi.workload import WorkloadCapiCluster
 
 _RESTART_SECONDS = 2
 _IDLE_SECONDS = 65
@@ -22,6 +23,8 @@ class FaultyCapiCluster(CapiCluster):
     def start_with_fault(self, fault, at):
         self.monitor = CapiMonitor()
         self.plane.server.writes.subscribe(self.monitor.on_write)
+        if self.node_server is not self.plane.server:
+            self.node_server.writes.subscribe(self.monitor.on_write)
         client = self.start().client
         client.transport = self.injector = FaultInjector(
             client.transport,
@@ -47,8 +50,9 @@ class FaultyCapiCluster(CapiCluster):
         self.until(what, poll, within=200, step=step)
 
     def outcome(self):
-        kinds = {*CAPI_RESOURCES, "scheduledmachines", "nodes", "configmaps"}
-        writes = [write for write in self.writes() if write.resource in kinds and write.name.endswith("web")]
+        writes = [write for write in self.writes() if write.resource in {*CAPI_RESOURCES, "scheduledmachines"}]
+        writes += [write for write in self.node_server.writes if write.resource in {"nodes", "configmaps"}]
+        writes = [write for write in writes if write.name.endswith("web")]
         state = {}
         for kind, write in {write.resource: write for write in writes}.items():
             if write.type != "DELETED":
@@ -59,11 +63,15 @@ class FaultyCapiCluster(CapiCluster):
         )
 
 
+class FaultyWorkloadCluster(FaultyCapiCluster, WorkloadCapiCluster):
+    """The same with a workload cluster. Its writes get faults too."""
+
+
 def run_capi_scenario(scenario, fault, at, choose):
     """Run a Cluster API scenario for `VirtualRunner.run`."""
     started = time.process_time()
     failure = ""
-    with FaultyCapiCluster(scenario.variant) as cluster:
+    with FaultyWorkloadCluster() if scenario.variant == "workload" else FaultyCapiCluster(scenario.variant) as cluster:
         cluster.start_with_fault(fault, at)
         scenario.before(cluster)
         cluster.injector.armed = True

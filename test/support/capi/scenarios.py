@@ -23,6 +23,8 @@ from homelab_autoscaler.runtime import NotFoundError
 class CapiScenario(Scenario):
     """A scenario whose functions take a `FaultyCapiCluster`. Its variant is the Cluster API version.
 
+    With the variant `workload`, the machine joins a workload cluster.
+
     Attributes:
         created: The expected number of creates for the bootstrap object, infrastructure object and Machine.
     """
@@ -177,7 +179,7 @@ def reclaimed(cluster):
 
 def deleted(cluster):
     with suppress(NotFoundError):  # Its PodDisruptionBudget would keep the machine.
-        cluster.client.delete(PodDisruptionBudget, "never", "lab")
+        cluster.node_client.delete(PodDisruptionBudget, "never", "lab")
     cluster.client.delete(ScheduledMachine, "web", "lab")
     cluster.wait(
         "everything is deleted", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config()
@@ -189,6 +191,14 @@ def namespace_deleted(cluster):
     cluster.wait(
         "everything is deleted", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config()
     )
+
+
+def window_closes_in_outage(cluster):
+    cluster.unreachable.add("https://workload")
+    cluster.apply_schedule("web", schedule=_window("17:00"))
+    _wait_for_phase(cluster, "ShuttingDown")
+    cluster.unreachable.clear()
+    _wait_until_removed(cluster, "Inactive")
 
 
 _ONCE, _TWICE = (1, 1, 1), (2, 2, 2)
@@ -216,4 +226,14 @@ CAPI_SCENARIOS = tuple(
         ),
     )
     for version in ("v1beta1", "v1beta2")
+) + tuple(
+    CapiScenario(action, before, variant="workload", virtual_only=True)
+    for before, action in (
+        (new, window_opens),
+        (in_drain, requested_again),
+        *(
+            (running, action)
+            for action in (window_closes, window_closes_in_outage, kill_switch_set, reclaimed, deleted)
+        ),
+    )
 )

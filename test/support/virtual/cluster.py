@@ -229,8 +229,11 @@ class VirtualCluster:
         if self.operator is not None and (change.collection != _LEASE_COLLECTION or self.operator.has_work):
             self._changed.set()
 
+    def _handle(self, request: ApiRequest) -> Any:
+        return self.plane.server.handle(request)
+
     def _client(self, user: User, clock: Any) -> Client:
-        transport = InProcessTransport(self.plane.server.handle, user, self.time, clock)
+        transport = InProcessTransport(self._handle, user, self.time, clock)
         if user is _OPERATOR:
             transport.interceptor = self._call_interceptor
         return Client(ClientConfig(host="http://virtual"), clock, transport=transport)  # type: ignore[arg-type]

@@ -250,6 +250,9 @@ class VirtualOperator:
             self.handlers[watch.kind].append((spec.name, watch.mapper, watch.predicate or (lambda _: True)))
         return SimpleNamespace(enqueue=partial(self.enqueue, spec.name))
 
+    def add(self, runnable: Any) -> None:
+        """Implement `Manager.add`. The runnable is not run, because it would need a thread."""
+
     def enqueue(self, controller: str, request: Request) -> None:
         """Queue a reconcile request for a controller."""
         self._queue[controller, request] = None

@@ -239,9 +239,9 @@ _SLOT_OR_CLUSTER: Final = CelRule(
 )
 _SLOT_EXCLUDES_CLUSTER_API: Final = CelRule(
     "!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || "
-    "has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))",
-    "clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints are only for Cluster "
-    "API: remove them, or remove slotRef",
+    "has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))",
+    "clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and kubeconfigSecretRef "
+    "are only for Cluster API: remove them, or remove slotRef",
     reason="FieldValueForbidden",
 )
 _SLOT_IS_IMMUTABLE: Final = CelRule(

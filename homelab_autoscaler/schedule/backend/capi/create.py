@@ -332,7 +332,9 @@ class MachineCreator:
         self._backoff.forget(scheduled_machine)
         return BackendResult(refs=updated_plan.apply_to(refs))
 
-    def _manifest(self, scheduled_machine: ScheduledMachine, objects: CapiObjects, part: MachinePart, plan: CreationPlan) -> JsonObject:
+    def _manifest(
+        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, part: MachinePart, plan: CreationPlan
+    ) -> JsonObject:
         if part is not MachinePart.MACHINE:
             template = part_template(scheduled_machine, part)
             assert template is not None, "the plan was built from this template"

@@ -16,8 +16,8 @@ import orjson
 from pydantic import Field
 
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
-from homelab_autoscaler.runtime.errors import KindNotServedError, NotFoundError, from_reply
 from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES
+from homelab_autoscaler.runtime.errors import KindNotServedError, NotFoundError, from_reply
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock

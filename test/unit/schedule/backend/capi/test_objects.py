@@ -230,7 +230,9 @@ def test_machine_ready_condition_follows_the_machine_and_its_node(make, deleted,
     progress = {"phase": "Running", "conditions": [{"type": "Deleting", "message": "draining"}]}
     body = machine("v1beta2", {}, progress, finalizers=["a", "b"], deletionTimestamp=deleted and make.at(deleted))
     node = make.node(ready) if ready else None
-    found = CapiObjects(((MachinePart.MACHINE, body),), node_name=node.name if node else "", location=NodeLocation(node=node))
+    found = CapiObjects(
+        ((MachinePart.MACHINE, body),), node_name=node.name if node else "", location=NodeLocation(node=node)
+    )
     result = machine_ready_condition(scheduled_machine(), found, make.now)
     assert (result.status, result.reason, result.message) == (status, reason, message)
 
