@@ -139,8 +139,9 @@ def _node_client(cluster: Cluster, target: Node | ScheduledMachine) -> Iterator[
             yield client
     except (ApiError, KubeconfigError) as error:
         raise CommandError(
-            f'cannot reclaim sm/{target.name} with the kubeconfig in Secret "{ref.name}": {sanitize_message(str(error))}. '
-            f"In the workload cluster, you can annotate its node with {names.ANNOTATION_RECLAIM_REQUESTED}=true instead."
+            f'cannot reclaim sm/{target.name} with the kubeconfig in Secret "{ref.name}": '
+            f"{sanitize_message(str(error))}. Instead, annotate its node in the workload cluster with "
+            f"{names.ANNOTATION_RECLAIM_REQUESTED}=true."
         ) from None
 
 

@@ -43,7 +43,8 @@ def kubeconfigs_policy(install: InstallNamespaces) -> Policy:
         validations=[
             require_access(
                 "variables.selected",
-                f"oldObject != null && {is_unchanged('spec.kubeconfigSecretRef')} && {is_unchanged('spec.clusterName')}",
+                f"oldObject != null && {is_unchanged('spec.kubeconfigSecretRef')}"
+                f" && {is_unchanged('spec.clusterName')}",
                 "spec.kubeconfigSecretRef or spec.clusterName",
             ),
             require_access(

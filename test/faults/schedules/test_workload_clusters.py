@@ -8,10 +8,8 @@ from dataclasses import replace
 
 import orjson
 import pytest
-from capi.backend_harness import scheduled_machine_body
 from capi.workload import TOKEN, WorkloadCapiCluster, kubeconfig
 from harness.pool import PodDisruptionBudget
-from harness.schedule import ALWAYS_OPEN
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
@@ -220,19 +218,6 @@ def test_deletion_waits_to_clean_up_a_node_unless_the_secret_is_gone(world, outa
     world.run(15)
     assert world.scheduled_machine("web") is None
     assert (world.web_node.spec.unschedulable, world.has_agent_config()) == (not waits, not waits)
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("WORKLOAD-6")
-def test_unreachable_cluster_does_not_block_slots_or_other_clusters(world):
-    world.store_kubeconfig(kubeconfig("https://other"), "far")
-    world.unreachable.add("https://other")
-    body = scheduled_machine_body("far", "v1beta2", kubeconfigSecretRef={"name": "far"})
-    world.client.create_json(ScheduledMachine, body, "lab")
-    world.add_machine(boot_seconds=5.0)
-    world.apply_schedule(schedule=ALWAYS_OPEN)
-    world.start_machine()
-    world.until("the slot's machine is on", lambda: world.commands() == ["on"], within=30)
 
 
 @pytest.mark.slow

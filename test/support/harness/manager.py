@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 import time
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from harness.faults.injector import Fault, FaultInjector, NameNormalizer, WritePoint
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
@@ -24,7 +24,6 @@ from homelab_autoscaler.runtime import (
 )
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
 
 LEASE_NAME = "manager"
@@ -44,8 +43,7 @@ class InProcessManager:
         names: NameNormalizer | None = None,
         armed: bool = True,
         lease: str = LEASE_NAME,
-        cluster_api: bool = False,
-        prometheus_servers: dict[str, PrometheusServer] | None = None,
+        **controller_options: Any,
     ) -> None:
         options = ManagerOptions(
             config=load_config(kubeconfig),
@@ -65,13 +63,7 @@ class InProcessManager:
         self._index = PoolIndex()
         self._feed = IndexUpdater(self.manager.cache, self._index, namespace)
         self._provider_pool = PoolState(self._index, SystemClock(), settings, namespace)
-        setup_controllers(
-            self.manager,
-            settings,
-            ControllerOptions(
-                namespace=namespace, cluster_api=cluster_api, prometheus_servers=prometheus_servers or {}
-            ),
-        )
+        setup_controllers(self.manager, settings, ControllerOptions(namespace=namespace, **controller_options))
         self.stop = StopSignal()
         self.failure: BaseException | None = None
         self._killed = threading.Event()

@@ -113,11 +113,11 @@ class SecuredCluster(InstalledCluster):
         name, groups = f"system:node:{node}", ("system:nodes",)
         return Actor(name, self.client_for(name, groups), self.plane.api(name, groups))
 
-    def command(self, actor: Actor, *arguments: str) -> str:
-        """Run `homelab-autoscaler` as the actor in the pools' namespace, and return its output and error messages."""
+    def command(self, actor: Actor, *arguments: str, namespace: str = POOLS_NAMESPACE) -> str:
+        """Run `homelab-autoscaler` as the actor, and return its output and error messages."""
         output = io.StringIO()
         with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
-            main([*arguments, f"--kubeconfig={self.kubeconfig_of(actor.name)}", f"--namespace={POOLS_NAMESPACE}"])
+            main([*arguments, f"--kubeconfig={self.kubeconfig_of(actor.name)}", f"--namespace={namespace}"])
         return output.getvalue()
 
     def tenant(self, namespace: str) -> Actor:
