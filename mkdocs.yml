@@ -76,6 +76,7 @@ nav:
           - guides/cluster-autoscaler.md
           - guides/schedules.md
           - guides/schedule-providers.md
+          - guides/workload-clusters.md
           - guides/reclaim.md
           - guides/reclaim-agent.md
           - guides/boot-throttling.md

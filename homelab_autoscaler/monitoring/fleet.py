@@ -19,6 +19,7 @@ from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.monitoring.energy import energy_families
+from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -175,7 +176,11 @@ def _removal_blocked_metric(schedules: Sequence[ScheduledMachine]) -> Metric:
             ((f"{schedule.namespace}/{schedule.name}",), 1)
             for schedule in schedules
             for condition in schedule.status.conditions
-            if condition.type == MachineCondition.MACHINE_READY and condition.reason in _REMOVAL_BLOCKED_REASONS
+            if condition.type == MachineCondition.MACHINE_READY
+            and (
+                condition.reason in _REMOVAL_BLOCKED_REASONS
+                or (condition.reason in CLUSTER_PROBLEM_REASONS and schedule.status.shutdown_started_at is not None)
+            )
         ),
     )
 

@@ -191,6 +191,17 @@ def test_permissions_and_policies_follow_the_values(render):
     assert "validatingwebhookconfigurations" not in str(manifests["ClusterRole", None, MANAGER])
 
 
+@pytest.mark.requirement("WORKLOAD-10")
+def test_kubeconfig_secrets_can_be_read_only_as_the_values_allow(render):
+    role, enabled = ("ClusterRole", None, f"{MANAGER}-kubeconfigs"), "clusterAPI.enabled=true"
+    assert role not in objects(*render(enabled))
+    values = ["clusterAPI.workloadClusters.enabled=true", "clusterAPI.workloadClusters.secretNames={home}"]
+    manifests = objects(*render(enabled, *values))
+    rule = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": ["home"]}
+    assert manifests[role]["rules"] == [rule]
+    assert ("ValidatingAdmissionPolicyBinding", None, f"{MANAGER}-kubeconfigs") in manifests
+
+
 def test_admission_policies_for_privileged_namespace_survive_uninstall(render):
     manifests = objects(*render("wakeOnLan.enabled=true"))
     keys = [(body["kind"], None, body["metadata"]["name"]) for body in wake_on_lan_objects(InstallNamespaces())]

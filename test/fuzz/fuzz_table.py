@@ -24,6 +24,7 @@ from homelab_autoscaler.reclaim.agent.config import AgentConfigError
 from homelab_autoscaler.runtime.certs import CertificateError
 from homelab_autoscaler.runtime.errors import TransportError
 from homelab_autoscaler.runtime.webhook.admission import MalformedReviewError
+from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import KubeconfigError, parse_kubeconfig
 
 COMMON_WORDS = (
     *("«1»", "«0»", "«a»", "« »", "«[»", "«1,»", '«{"a":»', "«a.»", "«a-»", "«a»~", "«1»~", "«", "»", "»~"),
@@ -146,6 +147,16 @@ TARGETS = (
         (operator.WrongTypeError,),
         as_json(SLOT_SCHEDULE, CLUSTER_API_SCHEDULE),
         ["Australia/Lord_Howe", "Pacific/Apia", "berlin", "0001-01-01", "9999-12-31", "00:00", "«mon,»"],
+    ),
+    Target(
+        "kubeconfig",
+        parse_kubeconfig,
+        (KubeconfigError,),
+        [
+            "contexts: [{name: a, context: {cluster: a, user: a}}]\nusers: [{name: a, user: {token: t}}]\n"
+            "clusters: [{name: a, cluster: {server: 'https://a:1', certificate-authority-data: YQ==}}]"
+        ],
+        ["exec", "&a ", "*a", "<<: ", "!!binary ", "2026-13-01"],
     ),
     Target("annotations", operator.annotations, (), [*as_json(*RECORDS), TIME, f"{TIME}/on", "300", "192.0.2.1"]),
     Target(

@@ -14,6 +14,8 @@ from harness.pool import PodDisruptionBudget
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
+from homelab_autoscaler.doctor.pool import check_workload_clusters
+from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DRAIN
 
@@ -143,6 +145,8 @@ def test_machine_stays_until_its_cluster_can_be_used_again(running, outage):
     assert pods(running) == ["work"]
     assert (reported(running)[0], reported(running, "Ready")[0]) == (reason, reason)
     assert [event.type for event in running.reported if event.reason == reason] == ["Warning"]
+    (finding,) = check_workload_clusters(read_doctor_state(running.client, running.clock, DoctorTarget(("pools",))))
+    assert (finding.status, finding.subject, finding.message.partition(":")[0]) == ("FAIL", "sm/lab/web", reason)
     assert TOKEN not in f"{running.scheduled_machine('web').status} {running.reported}"
     end_outage(running)
     wait_until_removed(running)
