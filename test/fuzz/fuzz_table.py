@@ -153,8 +153,10 @@ TARGETS = (
         parse_kubeconfig,
         (KubeconfigError,),
         [
-            "contexts: [{name: a, context: {cluster: a, user: a}}]\nusers: [{name: a, user: {token: t}}]\n"
-            "clusters: [{name: a, cluster: {server: 'https://a:1', certificate-authority-data: YQ==}}]"
+            (
+                "contexts: [{name: a, context: {cluster: a, user: a}}]\nusers: [{name: a, user: {token: t}}]\n"
+                "clusters: [{name: a, cluster: {server: 'https://a:1', certificate-authority-data: YQ==}}]"
+            )
         ],
         ["exec", "&a ", "*a", "<<: ", "!!binary ", "2026-13-01"],
     ),
