@@ -49,6 +49,7 @@ SCHEDULE = f"/apis/{GROUP}/v1beta1/namespaces/{NAMESPACE}/scheduledmachines/{NAM
 NODE = f"/api/v1/nodes/{NAME}"
 PODS = "/api/v1/namespaces/default/pods"
 READ_SECRETS = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}
+TOKEN_ANCHOR = f"/api/v1/namespaces/{names.AGENT_NAMESPACE}/secrets/anchor"
 TAINT = {"key": "example.com/night", "effect": "PreferNoSchedule"}
 
 
@@ -122,22 +123,29 @@ class TwoClusters:
     def __init__(self, cluster, workload, relay, kinds):
         self.management, self.workload, self.relay = cluster.plane.client, workload.client, relay
         self.until = lambda what, check: workload.eventually(check, what, 120)
-        self.tokens = []
-        self._ca = read_kubeconfig(workload.kubeconfig)["clusters"][0]["cluster"]["certificate-authority-data"]
+        self._workload_plane = workload
         self._machine = resources.path(kinds.machine, NAMESPACE, NAME)
 
-    def issue_kubeconfig(self):
-        """Store a kubeconfig with a new token. Return the path of the Secret whose deletion revokes the token."""
-        base, anchor = f"/api/v1/namespaces/{names.AGENT_NAMESPACE}", f"anchor-{len(self.tokens)}"
-        self.workload.create(f"{base}/secrets", {"metadata": {"name": anchor}})
-        request = {"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Secret", "name": anchor}}}
-        self.tokens.append(
-            self.workload.create(f"{base}/serviceaccounts/{REMOTE_MANAGER}/token", request)["status"]["token"]
-        )
-        content = kubeconfig(self.relay.url, {"certificate-authority-data": self._ca}, token=self.tokens[-1])
+    def issue_token(self):
+        """Return a token of the restricted ServiceAccount. Deleting `TOKEN_ANCHOR` revokes it."""
+        base = f"/api/v1/namespaces/{names.AGENT_NAMESPACE}"
+        self.workload.create(f"{base}/secrets", {"metadata": {"name": "anchor"}})
+        request = {"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Secret", "name": "anchor"}}}
+        token_request = self.workload.create(f"{base}/serviceaccounts/{REMOTE_MANAGER}/token", request)
+        return {"token": token_request["status"]["token"]}
+
+    def issue_certificate(self):
+        """Return the client certificate of a user who gets the ServiceAccount's roles."""
+        rbac, subjects = "/apis/rbac.authorization.k8s.io/v1", {"subjects": [{"kind": "User", "name": "rotated"}]}
+        for bindings in ("clusterrolebindings", f"namespaces/{names.AGENT_NAMESPACE}/rolebindings"):
+            self.workload.patch(f"{rbac}/{bindings}/{REMOTE_MANAGER}", subjects)
+        return read_kubeconfig(self._workload_plane.kubeconfig_of("rotated"))["users"][0]["user"]
+
+    def store_kubeconfig(self, user):
+        settings = read_kubeconfig(self._workload_plane.kubeconfig)["clusters"][0]["cluster"]
+        content = kubeconfig(cluster={**settings, "server": self.relay.url}, **{"token": None, **user})
         data = {"data": {"value": base64.b64encode(content).decode()}}
         self.management.patch(f"/api/v1/namespaces/{NAMESPACE}/secrets/home-kubeconfig", data)
-        return f"{base}/secrets/{anchor}"
 
     def set_window(self, *, is_open):
         exceptions = None if is_open else [{"from": "2000-01-01", "to": "2200-01-01"}]
@@ -199,7 +207,8 @@ def test_machine_follows_its_window_through_an_outage_a_rotation_and_a_reclaim(c
     management, workload = clusters.management, clusters.workload
     bystander = cluster.run_pod(cluster.tenant("bystander"), NAME, "work")
     admin = cluster.actor("fleet-admin", "homelab-autoscaler-admin", rules=[READ_SECRETS], namespace=NAMESPACE)
-    first_token = clusters.issue_kubeconfig()
+    token = clusters.issue_token()
+    clusters.store_kubeconfig(token)
 
     # The window opens.
     chassis = {"bootSeconds": 1, "stopSeconds": 1}
@@ -229,11 +238,12 @@ def test_machine_follows_its_window_through_an_outage_a_rotation_and_a_reclaim(c
     clusters.relay.drop_connections()
     clusters.wait_for("MachineReady", "default/work: a PodDisruptionBudget")
     assert objects.spec(workload.get(NODE))["unschedulable"]
-    workload.delete(first_token)
+    workload.delete(TOKEN_ANCHOR)
     clusters.wait_for("WorkloadClusterReachable", "rejects the credentials")
     workload.delete(f"{budgets}/all")
     assert clusters.has_machine()
-    clusters.issue_kubeconfig()
+    certificate = clusters.issue_certificate()
+    clusters.store_kubeconfig(certificate)
     clusters.wait_until_removed("Inactive")
 
     # In the next window, a user reclaims the machine.
@@ -245,7 +255,7 @@ def test_machine_follows_its_window_through_an_outage_a_rotation_and_a_reclaim(c
     clusters.wait_until_removed("Disabled")
 
     published = orjson.dumps([management.get(SCHEDULE), management.list(f"/api/v1/namespaces/{NAMESPACE}/events")])
-    assert not [token for token in clusters.tokens if token in published.decode() + cluster.log()]
+    assert not [value for value in (token | certificate).values() if value in published.decode() + cluster.log()]
     assert names.FIELD_MANAGER not in {
         entry["manager"] for entry in objects.metadata(management.get(NODE))["managedFields"]
     }

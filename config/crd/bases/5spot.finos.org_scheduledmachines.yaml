@@ -447,9 +447,9 @@ spec:
               message: set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec
               reason: FieldValueRequired
             - rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec)
-                || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
-              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints
-                are only for Cluster API: remove them, or remove slotRef'
+                || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
+              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and
+                kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
               reason: FieldValueForbidden
             - rule: has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)
               message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
@@ -1281,9 +1281,9 @@ spec:
               message: set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec
               reason: FieldValueRequired
             - rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec)
-                || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
-              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints
-                are only for Cluster API: remove them, or remove slotRef'
+                || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
+              message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and
+                kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
               reason: FieldValueForbidden
             - rule: has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)
               message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'

@@ -174,7 +174,7 @@ def test_kill_switch_removes_the_machine_of_an_unreachable_cluster(running):
     wait_until_removed(running)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-5")
 def test_abandon_ends_the_deletion_and_keeps_the_machine_of_an_unreachable_cluster(running):
     running.unreachable.add("https://workload")
@@ -188,7 +188,7 @@ def test_abandon_ends_the_deletion_and_keeps_the_machine_of_an_unreachable_clust
     assert "deletionTimestamp" not in machine(running)["metadata"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-5")
 def test_reclaim_that_an_outage_interrupts_cordons_the_remaining_node_afterwards(world):
     world.start_machine(keep_nodes=True)
@@ -207,7 +207,7 @@ def test_reclaim_that_an_outage_interrupts_cordons_the_remaining_node_afterwards
     assert not world.has_agent_config()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-5")
 @pytest.mark.parametrize(("outage", "waits"), [("refused", True), ("deleted", False)])
 def test_deletion_waits_to_clean_up_a_node_unless_the_secret_is_gone(world, outage, waits):
@@ -239,6 +239,7 @@ def test_node_of_another_cluster_does_not_replace_the_known_node(running, change
 
 @pytest.mark.slow
 @pytest.mark.requirement("WORKLOAD-7")
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     "spec", [{"clusterName": "other"}, {"kubeconfigSecretRef": {"name": "restricted", "key": "config"}}], ids=str
 )
@@ -263,6 +264,7 @@ def test_control_plane_node_of_a_workload_cluster_is_protected(running):
 
 @pytest.mark.slow
 @pytest.mark.requirement("WORKLOAD-8")
+@pytest.mark.matrix
 @pytest.mark.parametrize("is_reachable", [True, False])
 def test_operators_only_node_is_protected_in_a_cluster_that_manages_itself(is_reachable):
     with WorkloadCapiCluster(self_managed=True) as world:
@@ -283,6 +285,7 @@ def test_operators_only_node_is_protected_in_a_cluster_that_manages_itself(is_re
 
 @pytest.mark.slow
 @pytest.mark.requirement("WORKLOAD-1")
+@pytest.mark.matrix
 @pytest.mark.parametrize("outage", ["deleted", "forbidden"])
 def test_machine_without_a_readable_secret_is_in_the_management_cluster(outage):
     with WorkloadCapiCluster(self_managed=True) as world:

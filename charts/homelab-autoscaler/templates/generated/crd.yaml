@@ -7072,9 +7072,9 @@ spec:
                 - message: 'set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec'
                   reason: FieldValueRequired
                   rule: 'has(self.slotRef) || (has(self.clusterName) && has(self.bootstrapSpec) && has(self.infrastructureSpec))'
-                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints are only for Cluster API: remove them, or remove slotRef'
+                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
                   reason: FieldValueForbidden
-                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
+                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
                 - message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
                   reason: FieldValueForbidden
                   rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'
@@ -7871,9 +7871,9 @@ spec:
                 - message: 'set either slotRef, or all of clusterName, bootstrapSpec and infrastructureSpec'
                   reason: FieldValueRequired
                   rule: 'has(self.slotRef) || (has(self.clusterName) && has(self.bootstrapSpec) && has(self.infrastructureSpec))'
-                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version and nodeTaints are only for Cluster API: remove them, or remove slotRef'
+                - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
                   reason: FieldValueForbidden
-                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints))'
+                  rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
                 - message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
                   reason: FieldValueForbidden
                   rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'

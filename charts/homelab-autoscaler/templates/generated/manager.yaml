@@ -94,6 +94,9 @@ spec:
             {{- if .Values.webhookClientAuth.enabled }}
             - --webhook-client-ca=/etc/webhook-client-ca/ca.crt
             {{- end }}
+            {{- if .Values.clusterAPI.workloadClusters.enabled }}
+            - --workload-clusters
+            {{- end }}
             {{- range .Values.nodes.allowed }}
             - '--allowed-node={{ . }}'
             {{- end }}

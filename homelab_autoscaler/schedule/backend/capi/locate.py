@@ -178,6 +178,8 @@ class NodeLocator:
                 cluster.connection.check_reachable()
             nodes = {name: node for name in names if (node := cluster.nodes.get_node(name)) is not None}
         except ApiError as error:
+            if cluster.connection.is_closed:  # The cluster is not the cause.
+                raise
             text = f'cannot reach the workload cluster of Secret "{ref.name}": {cluster.connection.describe(error)}'
             raise ClusterUnusableError(MachineReason.WORKLOAD_CLUSTER_UNREACHABLE, text) from None
         workload = WorkloadClusterRef(secret_name=ref.name, server_hash=kubeconfig.server_hash)

@@ -122,6 +122,11 @@ class WorkloadConnection:
         self.get_node(_ANY_NODE)
 
     @property
+    def is_closed(self) -> bool:
+        """Whether the connection was closed, for example because the manager is stopping."""
+        return self._closed.is_set()
+
+    @property
     def is_in_outage(self) -> bool:
         """Whether requests fail without being sent."""
         return bool(self._outage)
@@ -147,11 +152,11 @@ class WorkloadConnection:
 
     def _run(self) -> None:
         backoff = Backoff(self._clock, random.Random(), _RECONNECT)  # noqa: S311 - only used for jitter
-        while not self._closed.is_set():
+        while not self.is_closed:
             try:
                 self._watch(self.probe())
             except Exception as error:  # noqa: BLE001 - a bad response must not end the loop
-                if not self._closed.is_set() and not self.is_in_outage:
+                if not self.is_closed and not self.is_in_outage:
                     cause = error.reason if isinstance(error, ApiError) else type(error).__name__
                     log.warning("cannot watch the nodes of a workload cluster", secret=self._name, cause=cause)
             backoff.wait(self._closed)
@@ -163,7 +168,7 @@ class WorkloadConnection:
                 self._nodes.watch(resource_version=version, timeout_seconds=_WATCH_SECONDS, initial_events=False)
             ) as watch,
         ):
-            if self._outage or self._closed.is_set():  # That happened too early to interrupt this watch.
+            if self._outage or self.is_closed:  # That happened too early to interrupt this watch.
                 return
             for event in watch:
                 if event.type == "ERROR":
@@ -185,7 +190,7 @@ class WorkloadConnection:
 
     def _record_outage(self, error: ApiError) -> bool:
         """Stop sending requests if the error affects all of them. Return whether it does."""
-        if not isinstance(error, TransportError | UnauthorizedError) or self._closed.is_set():
+        if not isinstance(error, TransportError | UnauthorizedError) or self.is_closed:
             return False
         if not self._outage:
             detail = error.message if isinstance(error, TransportError) else "HTTP 401"

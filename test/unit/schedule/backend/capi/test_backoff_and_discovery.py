@@ -70,7 +70,7 @@ class FakeDiscoveryServer:
         self.transport = self
         self.status = 200
 
-    def request(self, method, target):
+    def request(self, method, target, **_):
         self.requests.append(target)
         if self.status != 200:
             return Reply(self.status, {}, b"")
