@@ -22,6 +22,12 @@ def test_invalid_or_reserved_entry_is_skipped(make, spec, problem):
     assert [problem in message for message in result.skipped] == [True]
 
 
+def test_role_taint_is_accepted_without_the_time_from_the_spec(make):
+    taint = {"key": "node.kubernetes.io/role", "value": "agent", "effect": "NoSchedule"}
+    slot = make.slot(spec={"nodeTaints": [taint | {"timeAdded": "2020-01-01T00:00:00Z"}]})
+    assert [entry.to_json() for entry in configured_metadata(slot, None).taints] == [taint]
+
+
 def test_labels_and_annotations_have_different_reserved_domains(make):
     labels, annotations = {"argocd.argoproj.io/team": "a"}, {"kubernetes.io/description": "top shelf"}
     result = configured_metadata(make.slot(spec={"nodeLabels": labels, "nodeAnnotations": annotations}), None)
