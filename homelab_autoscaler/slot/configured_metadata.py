@@ -16,7 +16,7 @@ from homelab_autoscaler.slot.remembered_node import KEY_SYNTAX, VALUE_SYNTAX
 
 if TYPE_CHECKING:
     from homelab_api.core import Taint
-    from homelab_api.v2alpha1 import Group, Node
+    from homelab_api.v2alpha1 import Group, GroupSpec, Node, SlotSpec
 
 
 @dataclass(slots=True)
@@ -43,8 +43,9 @@ def configured_metadata(slot: Node, group: Group | None) -> ConfiguredMetadata:
             result.skipped.append(f'{path}: "{abbreviate(key)}" {problem}')
         return not problem
 
-    from_group = [(f'Group "{group.name}" spec', group.spec)] if group else []
-    for prefix, spec in (*from_group, ("spec", slot.spec)):
+    specs: dict[str, GroupSpec | SlotSpec] = {f'Group "{group.name}" spec': group.spec} if group else {}
+    specs["spec"] = slot.spec
+    for prefix, spec in specs.items():
         for key, value in spec.node_labels.items():
             if accepts(f"{prefix}.nodeLabels", reserved_keys.LABELS, key, value):
                 result.labels[key] = value
