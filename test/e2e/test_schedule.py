@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 OVERRIDE = "5spot.finos.org/override"
 
 
-def scheduled_machine(name, slot, **schedule):
+def scheduled_machine(name, slot, /, **schedule):
     return {
         "apiVersion": "5spot.finos.org/v1beta1",
         "kind": "ScheduledMachine",

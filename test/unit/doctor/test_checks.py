@@ -144,7 +144,8 @@ def test_healthy_cluster_passes_every_check(healthy):
         DoctorCheck.MIGRATION,
         DoctorCheck.WORKLOAD_CLUSTERS,
         DoctorCheck.POWER_METERS,
-    }, "MAC addresses are checked only on request, and meters only if a slot uses one"
+        DoctorCheck.SCHEDULE_PROVIDERS,
+    }, "MAC addresses are checked only on request, and meters and schedule providers only if they are used"
 
 
 def test_meter_passes_only_if_it_was_verified_with_the_current_settings(healthy):

@@ -107,15 +107,20 @@ def shipped_rules():
 
 
 @pytest.mark.requirement("FAULT-134")
-def test_no_role_has_a_wildcard():
-    for name, rule in shipped_rules():
-        assert "*" not in json.dumps(rule), name
+def test_only_wildcard_is_for_reading_schedule_providers():
+    assert [rule for _, rule in shipped_rules() if "*" in json.dumps(rule)] == [
+        {"apiGroups": ["spotschedules.5spot.finos.org"], "resources": ["*"], "verbs": ["list", "watch"]}
+    ]
 
 
 def test_cluster_api_component_uses_wildcards_only_for_provider_groups():
     roles = [body for body in load_manifests("components/cluster-api") if body["kind"] == "ClusterRole"]
     wildcard_groups = [rule["apiGroups"] for role in roles for rule in role["rules"] if "*" in json.dumps(rule)]
-    assert wildcard_groups == [["bootstrap.cluster.x-k8s.io"], ["infrastructure.cluster.x-k8s.io"]]
+    assert wildcard_groups == [
+        ["spotschedules.5spot.finos.org"],
+        ["bootstrap.cluster.x-k8s.io"],
+        ["infrastructure.cluster.x-k8s.io"],
+    ]
 
 
 @pytest.mark.requirement("FIELD-186")
