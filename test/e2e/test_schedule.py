@@ -114,7 +114,7 @@ def test_schedule_with_a_provider_shows_its_answer_and_extends_from_now(bare_san
     lab.kubectl("patch", "sm", "office", "--subresource=status", "--type=merge", "-p", status)
 
     shown = lab.cli("schedule", "office")
-    assert 'Now: open. Schedule provider: TideSchedule "harbor" is unresolved' in shown.stdout
+    assert 'Now: open.\nSchedule provider: TideSchedule "harbor" is unresolved' in shown.stdout
     assert "it does not exist" in shown.stderr
     for flags, fix in ((["--skip"], "kubectl annotate"), (["--at", "2030-01-01"], "Omit --at")):
         assert fix in lab.cli("schedule", "office", *flags, check=False).stderr

@@ -164,7 +164,7 @@ def _print_schedule(
     console.print(f"{_name_with_slot(machine)}, time zone {calendar.zone}\n")
     if machine.spec.schedule.is_reference:
         state = "open" if is_window_open(calendar, shown_time, manual_override) else "closed"
-        console.print(f"Now: {state}. Schedule provider: {describe_schedule_provider(machine)}.")
+        console.print(f"Now: {state}.\nSchedule provider: {describe_schedule_provider(machine)}.")
     else:
         console.print(ScheduleChart(calendar, shown_time, days, manual_override, is_current_time=now is not None))
         console.print()

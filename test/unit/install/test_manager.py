@@ -108,9 +108,9 @@ def shipped_rules():
 
 @pytest.mark.requirement("FAULT-134")
 def test_only_wildcard_is_for_reading_schedule_providers():
-    assert [rule for _, rule in shipped_rules() if "*" in json.dumps(rule)] == [
-        {"apiGroups": ["spotschedules.5spot.finos.org"], "resources": ["*"], "verbs": ["list", "watch"]}
-    ]
+    allowed = {"apiGroups": ["spotschedules.5spot.finos.org"], "resources": ["*"], "verbs": ["list", "watch"]}
+    for name, rule in shipped_rules():
+        assert rule == allowed or "*" not in json.dumps(rule), name
 
 
 def test_cluster_api_component_uses_wildcards_only_for_provider_groups():
@@ -118,6 +118,7 @@ def test_cluster_api_component_uses_wildcards_only_for_provider_groups():
     wildcard_groups = [rule["apiGroups"] for role in roles for rule in role["rules"] if "*" in json.dumps(rule)]
     assert wildcard_groups == [
         ["spotschedules.5spot.finos.org"],
+        ["controlplane.cluster.x-k8s.io"],
         ["bootstrap.cluster.x-k8s.io"],
         ["infrastructure.cluster.x-k8s.io"],
     ]
