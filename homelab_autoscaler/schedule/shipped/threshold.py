@@ -20,10 +20,12 @@ if TYPE_CHECKING:
 
 def find_spec_error(spec: PrometheusSpotScheduleSpec) -> str:
     """Return why a spec cannot be evaluated, or "". Such a spec was stored under another version of the CRD."""
+    if spec.unsupported_reason:
+        return spec.unsupported_reason
     for field, text in (("spec.threshold", spec.threshold), ("spec.hysteresis", spec.hysteresis)):
         if not re.fullmatch(DECIMAL_PATTERN, text):
             return str(FieldError(field, text, 'use a value such as "0.15"', Blocks.SCHEDULE, "is not a number"))
-    return spec.unsupported_reason
+    return ""
 
 
 def evaluate_value(

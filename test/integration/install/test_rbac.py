@@ -24,6 +24,7 @@ from homelab_autoscaler.reclaim.agent_config import config_map_name
 from homelab_autoscaler.runtime import MergePatch, NotFoundError, StrategicMergePatch
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from kube_sandbox.apiserver import Fault
+from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
 NAMESPACES = {
@@ -132,6 +133,8 @@ def exercise_shipped_schedules(installed, pool):
         pool.until(
             "a status", lambda kind=kind: installed.client.get(kind, PROVIDER, POOLS_NAMESPACE).status.conditions
         )
+    (ready,) = installed.client.get(PrometheusSpotSchedule, PROVIDER, POOLS_NAMESPACE).status.conditions
+    assert ready.reason == "QueryFailed"  # The server of the flag was queried.
 
 
 def exercise_reclaim(installed, pool, machine, node):
@@ -207,7 +210,8 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
     machine = inspected.add_machine(pool, announce_shutdown=True, stop_seconds=0.5)
     foreign = f"{next_claim_name(pool.slot(machine))}-startup"
     create_foreign_job(inspected, foreign)
-    with inspected.manager(), inspected.autoscaler() as channel:
+    prometheus_flag = f"--prometheus-server=default=http://127.0.0.1:{free_port()}"
+    with inspected.manager(prometheus_flag), inspected.autoscaler() as channel:
         autoscaler = pb_grpc.CloudProviderStub(channel)
         deny_pod_creation(inspected)
         autoscaler.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(delta=1, id="pool"))
