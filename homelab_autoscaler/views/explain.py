@@ -155,6 +155,7 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
     not_ready = _sentence((snapshot.unusable_reason or "") if is_on else wording.describe_power(snapshot))
     reclaim_reason = f" ({sanitize_message(reclaim.spec.reason)})" if reclaim and reclaim.spec.reason else ""
     config_errors = (entry.message for entry in snapshot.slot.status.conditions if entry.type in _CONFIG_ERRORS)
+    config_error = next(config_errors, snapshot.unsupported_spec or "it does not belong to a pool")
     predicates = {
         DisplayStatus.OFF: f"is off because {unclaimed}.",
         DisplayStatus.PENDING: (
@@ -171,9 +172,7 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
         DisplayStatus.POWERING_OFF: f"is being powered off because {unclaimed}.",
         DisplayStatus.KEPT_ON: f"stays on although {unclaimed}. {blocker}",
         DisplayStatus.RECLAIMED: f"is out of the cluster because its owner has reclaimed it{reclaim_reason}.",
-        DisplayStatus.UNMANAGED: (
-            f"is not managed by the operator. {_sentence(next(config_errors, 'it does not belong to a pool'))}"
-        ),
+        DisplayStatus.UNMANAGED: f"is not managed by the operator. {_sentence(config_error)}",
         DisplayStatus.UNKNOWN: f"may be on or off. It has no heartbeat, and no shutdown was confirmed. {blocker}",
     }
     return f"{snapshot.slot.name} {predicates[status]}".strip()

@@ -141,7 +141,8 @@ def _blocking_reason(slot: Node, claim: NodeClaim | None) -> str:
         condition = next((entry for entry in conditions if entry.type == condition_type), None)
         if condition is not None:
             return f"{condition_type}: {condition.message or condition.reason}"
-    return ""
+    # The API server may reject the condition of a slot that cannot be parsed.
+    return slot.spec.unsupported_reason and f"{SlotCondition.INVALID_SLOT}: {slot.spec.unsupported_reason}"
 
 
 def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:

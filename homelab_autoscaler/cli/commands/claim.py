@@ -13,6 +13,7 @@ import typer
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time, parse_duration
+from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -133,6 +134,8 @@ def _create_claim(
     expiry = f"; {_describe_expiry(expires_at, clock.now())}" if expires_at else ""
     typer.echo(f'nodeclaim "{created.name}" created for {slot.name}{expiry}')
     warn(unreconciled_slots_warning(client, [slot], slot.namespace) or frozen_pool_warning(client, slot, clock.now()))
+    if slot.spec.unsupported_reason:
+        warn(f"{slot.name} is not powered on or off: {slot.spec.unsupported_reason}. {UNREADABLE_FIX}.")
     return created
 
 
@@ -179,9 +182,8 @@ def _describe_expiry(expires_at: datetime, now: datetime) -> str:
 def _find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
     """Return the claim with which a user, or a manual power-on, currently requests the slot's machine, or None."""
     claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-    return next(
-        (entry for entry in claims if entry.wants_machine and source_of(entry) in {MANUAL, MANUAL_POWER_ON}), None
-    )
+    requesting = (entry for entry in claims if entry.wants_machine and not entry.spec.unsupported_reason)
+    return next((entry for entry in requesting if source_of(entry) in {MANUAL, MANUAL_POWER_ON}), None)
 
 
 def _update_expiry(client: Client, existing: NodeClaim, expires_at: datetime, now: datetime) -> None:

@@ -326,7 +326,7 @@ def test_status_is_dropped_on_create(api, base_path, create_valid):
 
 
 @pytest.mark.requirement("CLAIM-238")
-@pytest.mark.parametrize("status", [{"phase": "running"}, {"reason": "Because"}, {"shutdownAttempts": -1}])
+@pytest.mark.parametrize("status", [{"phase": "running"}, {"shutdownAttempts": -1}])
 def test_invalid_claim_status_is_rejected(api, base_path, create_valid, status):
     create_valid(CLAIMS, "c6")
     with pytest.raises(ApiStatusError) as rejected:

@@ -104,7 +104,25 @@ def test_listing_commands_show_machines_with_unreadable_objects(plane, capsys, c
 def test_explain_shows_every_machine_and_schedule(plane, capsys):
     schedules = [f"sm/{name}" for name, row in DAMAGED.items() if row[0] is ScheduledMachine]
     code, output, _ = run(plane, capsys, "explain", "-o", "json", *DAMAGED, *schedules)
-    assert (code, len(json.loads(output)["items"])) == (0, len(DAMAGED) + len(schedules))
+    items = json.loads(output)["items"]
+    assert (code, len(items)) == (0, len(DAMAGED) + len(schedules))
+    for item in (items[0], items[8]):  # A claim and a slot. No operator has written a condition.
+        assert item["status"] == "Unmanaged"
+        assert DAMAGED[item["name"]][2] in item["summary"]
+
+
+def test_status_names_the_field_of_an_unreadable_slot(plane, capsys):
+    _, output, _ = run(plane, capsys, "status", "m8", "-o", "json")
+    assert json.loads(output)["machines"][0]["message"] == f"InvalidSlot: {DAMAGED['m8'][2]}"
+
+
+def test_claim_command_leaves_unreadable_claim_unchanged_and_warns_about_unreadable_slot(plane, capsys):
+    code, _, errors = run(plane, capsys, "claim", "m0", "--for", "1h")
+    assert code == 1
+    assert 'already has the active claim "m0"' in errors
+    code, _, errors = run(plane, capsys, "claim", "m9")
+    assert code == 0
+    assert "m9 is not powered on or off: spec.kubernetesNodeName" in errors
 
 
 def test_schedule_command_reports_unreadable_schedules(plane, capsys):
