@@ -9,7 +9,7 @@ import sys
 import pytest
 import yaml
 from doc_snippets import code_blocks, documented_commands
-from installed.cluster import OPERATOR_NAMESPACE, ROOT, WEBHOOK
+from installed.cluster import OPERATOR_NAMESPACE, ROOT
 from installed.helm import CHART, HelmCluster
 from installed.old_crds import previous_release_crds
 
@@ -216,13 +216,7 @@ def test_a_release_with_hardened_values_and_another_name_restricts_slots_and_pas
         releases.install(CHART, MANAGER, values, create_namespace=True, **WAIT)
     world.shell("kubectl wait crd --all --for=condition=Established --timeout=80s")
     world.create_prerequisites()
-    # There is no service network, so route the webhook to the operator's port on localhost.
-    world.kubectl("delete", "service", WEBHOOK, "-n", OPERATOR_NAMESPACE)
-    world.shell(f"kubectl create service externalname {WEBHOOK} --external-name=localhost -n {OPERATOR_NAMESPACE}")
-    configuration = json.loads(world.kubectl("get", "validatingwebhookconfiguration", MANAGER, "-o", "json").stdout)
-    for webhook in configuration["webhooks"]:
-        webhook["clientConfig"]["service"]["port"] = world.webhook_port
-    world.kubectl("replace", "-f", "-", stdin=json.dumps(configuration))
+    world.route_webhook_to_manager()
 
     def statuses():
         output = world.shell(f"{sys.executable} -m homelab_autoscaler.cli doctor -o json || true")

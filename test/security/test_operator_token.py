@@ -321,6 +321,23 @@ def test_token_removes_only_recorded_labels_that_are_not_reserved(thief, admin):
         admin.delete(path)
 
 
+@pytest.mark.requirement("SEC-604")
+@pytest.mark.parametrize("version", ["v1beta1", "v1alpha1"])
+def test_token_can_only_disable_a_schedule(thief, admin, version):
+    collection = f"/apis/{fivespot.GROUP}/{version}/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
+    spec = {"slotRef": {"name": "token"}, "schedule": {"windows": [{"from": "01:00", "to": "02:00"}]}}
+    head = {"apiVersion": f"{fivespot.GROUP}/{version}", "kind": "ScheduledMachine"}
+    admin.create(collection, {**head, "metadata": {"name": f"token-{version}"}, "spec": spec})
+    path = f"{collection}/token-{version}"
+    disable, enable = (
+        [fivespot.enabled_patch([field], enabled=value) for field in fivespot.EnabledField] for value in (False, True)
+    )
+    assert_all(ACCEPTED, thief, "PATCH", path, disable)
+    admin.patch(path, fivespot.enabled_patch(list(fivespot.EnabledField), enabled=False))
+    assert_all(FIELDS_POLICY, thief, "PATCH", path, [*enable, {"spec": {"schedule": {"timezone": "Europe/Oslo"}}}])
+    admin.delete(path)
+
+
 def test_node_with_many_taints_and_labels_can_still_be_drained(thief, admin):
     labels = {f"label-{number}": "" for number in range(2_000)}
     taints = [{"key": f"taint-{number}", "effect": "NoSchedule"} for number in range(500)]

@@ -5,7 +5,13 @@ from capi.backend_harness import scheduled_machine_body
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, GROUP, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import (
+    ANNOTATION_RECLAIM_DISABLED,
+    ANNOTATION_RECLAIM_FIELD,
+    ANNOTATION_RETURN_NOW,
+    GROUP,
+    ScheduledMachine,
+)
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 
@@ -84,19 +90,25 @@ def test_process_patterns_need_the_reclaim_verb(writer, owner, admin):
 def test_returning_a_machine_through_its_schedule_needs_the_reclaim_verb(cluster, writer, owner, backend):
     name, disabled = f"reclaimed-{backend}", {**ALWAYS_CLOSED, "enabled": False}
     capi_spec = scheduled_machine_body(name, "v1beta2")["spec"]
-    spec = {**({"slotRef": {"name": name}} if backend == "slot" else capi_spec), "schedule": disabled}
+    spec = {**({"slotRef": {"name": name}} if backend == "slot" else capi_spec), "schedule": disabled, "enabled": False}
     metadata = {"name": name, "annotations": {ANNOTATION_RECLAIM_DISABLED: "request"}}
     cluster.client.create_json(ScheduledMachine, {"metadata": metadata, "spec": spec}, POOLS_NAMESPACE)
     for patch in (
         {"spec": {"schedule": {"enabled": True}}},
         {"spec": {"schedule": {"enabled": None}}},
+        {"spec": {"enabled": True}},
+        {"spec": {"enabled": None}},
         {"spec": {"killIfCommands": ["systemd"]}},
+        {"metadata": {"annotations": {ANNOTATION_RECLAIM_FIELD: "spec.enabled"}}},
         {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}},
         {"metadata": {"annotations": {ANNOTATION_RETURN_NOW: "true"}}},
     ):
         with pytest.raises(ForbiddenError, match='verb "reclaim"'):
             writer.client.patch(ScheduledMachine, name, POOLS_NAMESPACE, MergePatch(patch))
-    change(owner, name, schedule={"enabled": True})
+    alpha = f"/apis/{GROUP}/v1alpha1/namespaces/{POOLS_NAMESPACE}/scheduledmachines/{name}"
+    merge = "application/merge-patch+json"
+    assert writer.api.request("PATCH", alpha, body={"spec": {"enabled": True}}, content_type=merge).status == 403
+    change(owner, name, enabled=True, schedule={"enabled": True})
     change(writer, name, nodeDrainTimeout="1m")
     writer.client.delete(ScheduledMachine, name, POOLS_NAMESPACE)
     with pytest.raises(ForbiddenError, match=ANNOTATION_RECLAIM_DISABLED):
@@ -125,6 +137,8 @@ def test_cluster_api_schedule_needs_permission_to_create_its_objects(cluster, wr
         {"nodeTaints": [{"key": "mine", "effect": "NoExecute"}]},
         {"machineTemplate": {"labels": {"mine": "true"}}},
         {"clusterName": "other"},
+        {"version": "v1.20.0"},
+        {"infrastructureSpec": {"metadata": {"labels": {"mine": "true"}}}},
     ):
         with pytest.raises(ForbiddenError, match="not allowed to create"):
             change(writer, "capi", **spec)

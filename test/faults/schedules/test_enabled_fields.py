@@ -5,13 +5,12 @@ from dataclasses import dataclass
 
 import pytest
 from capi.cluster import CapiCluster
-from upstream import five_spot
+from harness.schedule_provider import REFERENCE, ThirdPartyProvider
 from virtual.cluster import VirtualCluster
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_FIELD, EnabledField
-from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import reclaim as cli_reclaim
 from homelab_autoscaler.runtime import MergePatch
@@ -19,7 +18,6 @@ from homelab_autoscaler.runtime import MergePatch
 pytestmark = pytest.mark.faults
 
 INLINE = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
-REFERENCE = five_spot.provider_reference()
 SCHEDULES = {"inline": INLINE, "reference": REFERENCE}
 RECLAIM_FIELDS = {"inline": EnabledField.SCHEDULE, "reference": EnabledField.SPEC}
 
@@ -46,7 +44,9 @@ class Subject:
         self.cluster.until(phase, lambda: self.current.status.phase == phase, within=600)
 
     def start(self, schedule, **spec):
-        self.cluster.client.create_json(TimeBasedSpotSchedule, five_spot.time_based_schedule(), "lab")
+        provider = ThirdPartyProvider(self.cluster.client, "lab")
+        provider.install()
+        provider.report(active=True)
         if isinstance(self.cluster, CapiCluster):
             self.cluster.define(schedule=schedule, **spec)
         else:

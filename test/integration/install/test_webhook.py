@@ -6,6 +6,7 @@ import pytest
 from harness.shipped_schedules import create_provider
 from installed.claims import claim_body, create_claim
 from installed.cluster import MANAGER_USER
+from installed.schedule_versions import assert_both_versions_are_validated
 
 from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
@@ -52,6 +53,12 @@ def test_second_active_claim_is_rejected_with_documented_message(installed, pool
     # kubectl only adds the file name to the server's message.
     assert result.stderr.replace('error when creating "STDIN": ', "").strip() == f"Error from server: {error.message}"
     assert [claim.name for claim in pool.claims() if claim.slot_name == slot] == [first.name]
+
+
+@pytest.mark.requirement("SCHEDULE-85")
+@pytest.mark.usefixtures("manager")
+def test_webhook_and_policies_check_both_versions_of_a_schedule(installed):
+    assert_both_versions_are_validated(installed)
 
 
 @pytest.mark.requirement("CLAIM-29", "STATE-144", "FAULT-112", "FIELD-132")

@@ -177,6 +177,18 @@ def reclaimed(cluster):
     _wait_until_removed(cluster, "Disabled")
 
 
+def reclaimed_and_enabled_with_provider(cluster):
+    """Refer to a schedule provider, so that the reclaim sets `spec.enabled` to false. Then enable it."""
+    provider = ThirdPartyProvider(cluster.client, "lab")
+    provider.install()
+    provider.report(active=True)
+    cluster.apply_schedule("web", schedule=REPLACE_INLINE)
+    cluster.wait("the answer is stored", lambda: cluster.scheduled_machine("web").status.spot_schedule)
+    reclaimed(cluster)
+    cluster.apply_schedule("web", enabled=True)
+    _wait_until_ready(cluster)
+
+
 def deleted(cluster):
     with suppress(NotFoundError):  # Its PodDisruptionBudget would keep the machine.
         cluster.node_client.delete(PodDisruptionBudget, "never", "lab")
@@ -208,6 +220,7 @@ CAPI_SCENARIOS = tuple(
         (new, window_opens, _ONCE),
         (new, creation_fails_at_first, _ONCE),
         (running, schedule_provider_decides, _ONCE),
+        (running, reclaimed_and_enabled_with_provider, _TWICE),
         *(
             (running, action, _ONCE)
             for action in (window_closes, invalid_time_zone, kill_switch_set, reclaimed, namespace_deleted)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 
-from installed.cluster import OPERATOR_NAMESPACE, PATH, ROOT, InstalledCluster
+from homelab_autoscaler.install.roles import MANAGER
+from installed.cluster import OPERATOR_NAMESPACE, PATH, ROOT, WEBHOOK, InstalledCluster
 
 CHART = ROOT / "charts" / "homelab-autoscaler"
 # Pods are local processes here and have no token, so this wrapper gets one for the pod's ServiceAccount.
@@ -37,3 +39,12 @@ class HelmCluster(InstalledCluster):
         program.chmod(0o755)
         variables = {"PATH": f"{self._folder}{os.pathsep}{PATH}", "PYTHONPATH": os.pathsep.join(sys.path)}
         return {"replicaCount": 0, "extraEnv": [{"name": name, "value": value} for name, value in variables.items()]}
+
+    def route_webhook_to_manager(self) -> None:
+        """Point the webhook to the operator's port on localhost, because there is no service network."""
+        self.kubectl("delete", "service", WEBHOOK, "-n", OPERATOR_NAMESPACE)
+        self.shell(f"kubectl create service externalname {WEBHOOK} --external-name=localhost -n {OPERATOR_NAMESPACE}")
+        configuration = json.loads(self.kubectl("get", "validatingwebhookconfiguration", MANAGER, "-o", "json").stdout)
+        for webhook in configuration["webhooks"]:
+            webhook["clientConfig"]["service"]["port"] = self.webhook_port
+        self.kubectl("replace", "-f", "-", stdin=json.dumps(configuration))

@@ -256,6 +256,22 @@ SPECS_BLOCKING_CREATION = {
         "a letter or digit at each end",
     ),
     "no cluster": (spec(clusterName=""), "spec.clusterName", "", "at most 63"),
+    "incomplete version": (spec(version="1.34"), "spec.version", "1.34", "such as v1.34.1"),
+    **{
+        f"{path} of the {field}": (
+            with_provider_spec(field, metadata=metadata),
+            f"spec.{field}.metadata.{path}",
+            value,
+            fix,
+        )
+        for field in ("bootstrapSpec", "infrastructureSpec")
+        for metadata, path, value, fix in (
+            ({"name": "other"}, "name", "other", "remove the field"),
+            ({"namespace": "other"}, "namespace", "other", "remove the field"),
+            ({"labels": {"cluster.x-k8s.io/a": ""}}, "labels[cluster.x-k8s.io/a]", "cluster.x-k8s.io/a", "not begin"),
+            ({"annotations": {"k8s.io/a": ""}}, "annotations[k8s.io/a]", "k8s.io/a", "not begin"),
+        )
+    },
     "disallowed API group": (
         with_provider_spec("bootstrapSpec", apiVersion="evil.io/v1"),
         "spec.bootstrapSpec.apiVersion",
