@@ -1,4 +1,4 @@
-"""Checks for the remains of homecluster-dev/homelab-autoscaler, and names the next step of the migration."""
+"""Checks for the remains of homecluster-dev/homelab-autoscaler and 5-Spot, and names the next step of the migration."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.doctor.state import DoctorState
 
 _CHECK: Final = DoctorCheck.MIGRATION
+_FIVE_SPOT_POLICY: Final = "scheduledmachine-validation"
 
 
 def check_migration(state: DoctorState) -> Iterator[Finding]:
@@ -41,6 +42,26 @@ def check_migration(state: DoctorState) -> Iterator[Finding]:
         if slot not in misplaced and (message := takeover_wait(slot)):
             fix = "The operator takes the slot over when this is resolved. Until then, its machine stays as it is."
             yield _CHECK.warning(f"{message[:1].upper()}{message[1:]}.", state.name_of(slot), fix=fix)
+
+
+def check_five_spot_migration(state: DoctorState) -> Iterator[Finding]:
+    """Report each part of finos/5-spot that is still active and interferes with the operator."""
+    if state.five_spot_controller:
+        yield _CHECK.failed(
+            f"No schedule is followed, because {sanitize_message(state.five_spot_controller)}.",
+            fix="Scale the Deployment 5spot-controller to 0 replicas, or delete it.",
+        )
+    for provider in state.five_spot_providers or ():
+        if provider.spec.replicas:
+            yield _CHECK.failed(
+                "5-Spot's provider is still running, and overwrites the status of TimeBasedSpotSchedules.",
+                fix=f"Run `kubectl -n {provider.namespace} scale deployment {provider.name} --replicas=0`.",
+            )
+    if _FIVE_SPOT_POLICY in (state.enforced_policies or ()):
+        yield _CHECK.warning(
+            "5-Spot's admission policy is still active. It rejects inline schedules and spec.slotRef.",
+            fix=f"Run `kubectl delete validatingadmissionpolicy {_FIVE_SPOT_POLICY}`.",
+        )
 
 
 def must_move(state: DoctorState, slot: Node) -> bool:

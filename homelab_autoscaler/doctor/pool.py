@@ -31,6 +31,8 @@ def check_pools(state: DoctorState) -> Iterator[Finding]:
     where = f"in namespace {', '.join(state.target.namespaces)}"
     if state.slots:
         yield DoctorCheck.POOLS.passed(f"Found {len(state.groups)} pool(s) and {len(state.slots)} machine(s) {where}.")
+    elif count := sum(machine.spec.slot_ref is None for machine in state.schedules or ()):
+        yield DoctorCheck.POOLS.passed(f"Found {count} Cluster API machine(s) {where}.")
     else:
         yield DoctorCheck.POOLS.warning(
             f"There are no machines {where}.",

@@ -22,7 +22,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
-from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
+from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
@@ -89,6 +89,8 @@ INVALID_TEST_FIELD: Final = "spec.killIfCommands[0]"
 """The field of the test slot that the webhook must reject."""
 PREVIOUS_WEBHOOK: Final = "homelab-autoscaler-validating-webhook-configuration"
 """The ValidatingWebhookConfiguration of homecluster-dev/homelab-autoscaler."""
+FIVE_SPOT_PROVIDER: Final = "spot-schedule-time-based"
+"""The Deployment of 5-Spot's controller for TimeBasedSpotSchedules. It has no leader Lease."""
 _MIN_TIME: Final = datetime.min.replace(tzinfo=UTC)
 _NODE_LEASE_NAMESPACE: Final = "kube-node-lease"
 
@@ -129,6 +131,8 @@ class DoctorState:
             namespaces. None if they may not be read.
         previous_controller: A message if the controller of homecluster-dev/homelab-autoscaler is known to run.
         has_previous_webhook: Whether that project's webhook configuration is known to exist.
+        five_spot_controller: A message if the controller of finos/5-spot is known to run.
+        five_spot_providers: The Deployments named `FIVE_SPOT_PROVIDER`, or None if they may not be read.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
     """
@@ -153,6 +157,8 @@ class DoctorState:
     schedules: Sequence[ScheduledMachine] | None = ()
     previous_controller: str | None = None
     has_previous_webhook: bool = False
+    five_spot_controller: str | None = None
+    five_spot_providers: Sequence[Deployment] | None = ()
     probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
 
@@ -174,18 +180,27 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     target = replace(target, operator_namespace=target.operator_namespace or find_operator_namespace(client))
     crds = _read_if_permitted(lambda: client.list(CrdWithSchemas).items)
     leases = _read_if_permitted(lambda: client.list(Lease, _NODE_LEASE_NAMESPACE).items)
+    groups, slots = list_in_pools(client, Group, target), list_in_pools(client, Node, target)
+    schedules = _read_if_permitted(lambda: _list_schedules(client, target))
+    # The webhook does not check slots in a namespace that has only Cluster API machines.
+    capi_namespaces = {machine.namespace for machine in schedules or () if machine.spec.slot_ref is None}
+    capi_namespaces -= {obj.namespace for obj in (*groups, *slots)}
     return DoctorState(
         target=target,
-        groups=list_in_pools(client, Group, target),
-        slots=list_in_pools(client, Node, target),
+        groups=groups,
+        slots=slots,
         claims=list_in_pools(client, NodeClaim, target),
         reclaims=_read_if_permitted(lambda: list_in_pools(client, NodeReclaim, target)) or (),
         nodes=nodes,
         local_clock_skew=local_clock_skew,
         crds=None if crds is None else {crd.name: crd for crd in crds},
-        webhook_errors={namespace: _test_admission(client, namespace) for namespace in target.namespaces},
+        webhook_errors={
+            namespace: _test_admission(client, ScheduledMachine if namespace in capi_namespaces else Node, namespace)
+            for namespace in target.namespaces
+        },
         policy_errors={
-            namespace: _test_admission(client, namespace, OPERATOR_ONLY_ANNOTATIONS) for namespace in target.namespaces
+            namespace: _test_admission(client, Node, namespace, OPERATOR_ONLY_ANNOTATIONS)
+            for namespace in target.namespaces
         },
         enforced_policies=_read_if_permitted(lambda: _read_enforced_policies(client)),
         webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
@@ -195,10 +210,14 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         kubelet_leases=None if leases is None else {lease.name: lease for lease in leases},
         autoscaler=_read_autoscaler(client, target),
         agent_pods=_read_if_permitted(lambda: list_agent_pods(client, names.AGENT_NAMESPACE)),
-        schedules=_read_if_permitted(lambda: _list_schedules(client, target)),
+        schedules=schedules,
         previous_controller=ControllerDetector(client, HOMECLUSTER).describe_active_controller(clock.now()),
         has_previous_webhook=bool(
             _read_if_available(lambda: client.get(ValidatingWebhookConfiguration, PREVIOUS_WEBHOOK))
+        ),
+        five_spot_controller=ControllerDetector(client, FIVE_SPOT).describe_active_controller(clock.now()),
+        five_spot_providers=_read_if_permitted(
+            lambda: client.list(Deployment, field_selector=f"metadata.name={FIVE_SPOT_PROVIDER}").items
         ),
         at=clock.now(),
     )
@@ -252,26 +271,25 @@ def _read_if_available(read: Callable[[], R]) -> R | None:
         return None
 
 
-def _test_admission(client: Client, namespace: str, annotations: Sequence[str] = ()) -> ApiError | None:
-    """Send a slot that only the webhook rejects as a server-side dry run. Return the error, or None if it is accepted.
+def _test_admission(
+    client: Client, kind: type[Node | ScheduledMachine], namespace: str, annotations: Sequence[str] = ()
+) -> ApiError | None:
+    """Send an object that only the webhook rejects as a dry run. Return the error, or None if it is accepted.
 
-    The slot has a blank process pattern, which is invalid however the operator is named and configured. With
-    `annotations`, the admission policy rejects the slot before it reaches the webhook.
+    The object has a blank process pattern, which is invalid however the operator is named and configured. With
+    `annotations`, the admission policy rejects a slot before it reaches the webhook.
     """
     pod = {"image": "none"}
+    slot_spec = {"kubernetesNodeName": "doctor.invalid", "startupPodSpec": pod, "shutdownPodSpec": pod}
+    schedule_spec = {"slotRef": {"name": "doctor"}, "schedule": {"enabled": False}}
     body = {
-        "apiVersion": Node.resource.api_version,
-        "kind": Node.resource.kind,
+        "apiVersion": kind.resource.api_version,
+        "kind": kind.resource.kind,
         "metadata": {"generateName": "doctor-", "namespace": namespace, "annotations": dict.fromkeys(annotations, "")},
-        "spec": {
-            "kubernetesNodeName": "doctor.invalid",
-            "startupPodSpec": pod,
-            "shutdownPodSpec": pod,
-            "killIfCommands": [" "],
-        },
+        "spec": {**(slot_spec if kind is Node else schedule_spec), "killIfCommands": [" "]},
     }
     try:
-        client.create_json(Node, body, namespace, dry_run=True)
+        client.create_json(kind, body, namespace, dry_run=True)
     except ApiError as error:
         return error
     return None

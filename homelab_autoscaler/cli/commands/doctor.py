@@ -40,6 +40,7 @@ if TYPE_CHECKING:
 CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     installation.check_crds,
     migration.check_migration,
+    migration.check_five_spot_migration,
     installation.check_operator,
     installation.check_webhook,
     installation.check_admission_policy,

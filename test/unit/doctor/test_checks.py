@@ -148,6 +148,13 @@ def test_healthy_cluster_passes_every_check(healthy):
     }, "MAC addresses are checked only on request, and meters and schedule providers only if they are used"
 
 
+def test_running_five_spot_controller_fails_the_migration_check(healthy):
+    state = replace(healthy, five_spot_controller="the 5-Spot controller is still running")
+    (finding,) = findings(state, DoctorCheck.MIGRATION)
+    assert finding.status is CheckOutcome.FAIL
+    assert "5spot-controller" in finding.fix
+
+
 def test_meter_passes_only_if_it_was_verified_with_the_current_settings(healthy):
     def metered(watts):
         return with_power(slot("one", "w1"), {"startup": {"plug": {"address": "http://a", "idleBelowWatts": watts}}})
