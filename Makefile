@@ -192,7 +192,8 @@ helm: $(INSTALLED)-installer
 test-chart: real-server helm $(INSTALLED)-chart ## Test the Helm charts on the sandbox and a real API server (needs micromamba)
 	@command -v lua5.1 >/dev/null || $(call apt,lua5.1)
 	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart -k 'not test_a_release_adopts and not test_health_checks'
-	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks'
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks' \
+		$(if $(CI),-m 'chart and not exhaustive')
 
 .PHONY: test-security
 test-security: real-server ## Test what each actor of the threat model can do, on a real API server (needs micromamba)

@@ -127,6 +127,7 @@ def check_webhook(state: DoctorState) -> Iterator[Finding]:
             yield check.failed(
                 f"The validating webhook is not active in namespace {namespace}.",
                 fix="Install the Helm chart, and include this namespace with pools.namespace or allNamespaces.enabled. "
+                "Cluster API machines need clusterAPI.enabled. "
                 "With Kustomize, apply config/default. If you set webhookClientAuth.enabled or "
                 "networkPolicy.webhookIngress, check the API server's client certificate and address.",
             )

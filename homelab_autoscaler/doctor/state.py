@@ -25,6 +25,7 @@ from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
+from homelab_autoscaler.schedule.validation import K0SMOTRON
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
 if TYPE_CHECKING:
@@ -281,7 +282,13 @@ def _test_admission(
     """
     pod = {"image": "none"}
     slot_spec = {"kubernetesNodeName": "doctor.invalid", "startupPodSpec": pod, "shutdownPodSpec": pod}
-    schedule_spec = {"slotRef": {"name": "doctor"}, "schedule": {"enabled": False}}
+    part = {"apiVersion": f"{K0SMOTRON}/v1beta1", "kind": "Doctor", "spec": {}}
+    schedule_spec = {
+        "clusterName": "doctor",
+        "bootstrapSpec": part,
+        "infrastructureSpec": part,
+        "schedule": {"enabled": False},
+    }
     body = {
         "apiVersion": kind.resource.api_version,
         "kind": kind.resource.kind,

@@ -59,6 +59,8 @@ def build_handlers(
     policy: PodPolicy,
     watch_namespace: str | None = None,
     allowed_nodes: tuple[str, ...] = (),
+    *,
+    cluster_api: bool = False,
 ) -> dict[str, AdmissionHandler]:
     """Return the admission handlers by URL path, for the runtime's WebhookServer.
 
@@ -67,6 +69,7 @@ def build_handlers(
         allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
         policy: Restricts what the pods of a slot's lifecycle Jobs may refer to, such as Secrets.
         watch_namespace: The only namespace that the manager watches, or None for all.
+        cluster_api: Whether the manager follows Cluster API ScheduledMachines, which can be in any namespace.
     """
     cached = _CachedReader(manager.cache)
     uncached = _UncachedReader(manager.client, watch_namespace)
@@ -100,6 +103,14 @@ def build_handlers(
         path: _ConfirmingHandler(cached_validator, uncached_validators[path], manager.cache, watch_namespace)
         for path, cached_validator in build_validators(cached).items()
     }
+    in_watched_namespace = handlers[PATH_SCHEDULED_MACHINES]
+
+    def validate_scheduled_machine(request: AdmissionRequest) -> Decision:
+        if cluster_api and request.object is not None and request.decode(ScheduledMachine).spec.slot_ref is None:
+            return uncached_validators[PATH_SCHEDULED_MACHINES](request)  # Without a slot, it reads no other objects.
+        return in_watched_namespace(request)
+
+    handlers[PATH_SCHEDULED_MACHINES] = validate_scheduled_machine
     return handlers | {PATH_TIME_BASED_SCHEDULES: validate_time_based_schedule}  # It reads no other objects.
 
 

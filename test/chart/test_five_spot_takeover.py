@@ -172,7 +172,7 @@ def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
 
         with world.manager(*(flag for flag in arguments[1:] if "-address=" not in flag)):
             wait("all are taken over", lambda: phases() == {"web": "Active", "idle": "Inactive", "paused": "Disabled"})
-            assert_both_versions_are_validated(world)
+            assert_both_versions_are_validated(world, "lab")
             assert migration_findings(world) == []
             assert "web" in world.shell("homelab-autoscaler status -n lab")
             assert "Active" in world.shell("homelab-autoscaler explain sm/web -n lab")

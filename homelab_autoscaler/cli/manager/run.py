@@ -199,7 +199,9 @@ def _build_manager(
     )
     manager.add(expiry_monitor)
     if flags.webhook.address:
-        certificates = add_webhook(manager, flags.webhook, pod_policy, pools_namespace, own_namespace)
+        certificates = add_webhook(
+            manager, flags.webhook, pod_policy, pools_namespace, own_namespace, cluster_api=flags.cluster_api
+        )
         expiry_monitor.add("the validating webhook", certificates.expiry)
     if flags.ports.web_ui != "":  # None selects the default address.
         web_server = add_web_ui(manager, settings, flags.ports.web_ui, own_namespace, flags.ports.web_ui_hosts)

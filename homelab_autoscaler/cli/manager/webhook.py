@@ -105,7 +105,13 @@ def fetch_own_service_account(client: Client) -> str | None:
 
 
 def add_webhook(
-    manager: Manager, flags: WebhookFlags, policy: PodPolicy, pools_namespace: str | None, own_namespace: str
+    manager: Manager,
+    flags: WebhookFlags,
+    policy: PodPolicy,
+    pools_namespace: str | None,
+    own_namespace: str,
+    *,
+    cluster_api: bool,
 ) -> MountedCertificates | ManagedCertificates:
     """Serve the validating webhook on every replica, and return its automatically refreshed certificates.
 
@@ -115,6 +121,7 @@ def add_webhook(
         policy: What a slot's pods may use.
         pools_namespace: The namespace that the operator watches, or None for all.
         own_namespace: The operator's namespace, which holds the certificate's Secret.
+        cluster_api: Whether the operator follows Cluster API ScheduledMachines.
 
     Raises:
         UsageError: The mounted certificate or the client CA is unusable.
@@ -131,7 +138,7 @@ def add_webhook(
         certificates = _create_managed_certificates(manager, flags, own_namespace)
     manager.add(certificates, needs_leader=False)
     server = WebhookServer(flags.address, certificates, manager.clock, manager.metrics)
-    handlers_by_path = build_handlers(manager, policy, pools_namespace, flags.nodes)
+    handlers_by_path = build_handlers(manager, policy, pools_namespace, flags.nodes, cluster_api=cluster_api)
     for path, handler in handlers_by_path.items():
         server.register(path, handler)
     manager.add_webhook(server)

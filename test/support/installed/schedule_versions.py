@@ -9,12 +9,12 @@ from homelab_api.fivespot.v1beta1 import GROUP
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 
-def assert_both_versions_are_validated(world):
+def assert_both_versions_are_validated(world, namespace=POOLS_NAMESPACE):
     """Send dry runs in each version. The operator must be running."""
 
     def denial(version, **spec):
         body = five_spot.scheduled_machine("checked", **spec) | {"apiVersion": f"{GROUP}/{version}"}
-        arguments = ("create", "-n", POOLS_NAMESPACE, "--dry-run=server", "-f-")
+        arguments = ("create", "-n", namespace, "--dry-run=server", "-f-")
         return world.kubectl(*arguments, stdin=json.dumps(body), check=False).stderr
 
     bad_zone = {**ALWAYS_CLOSED, "timezone": "Europe/Nowhere"}

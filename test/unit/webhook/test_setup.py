@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from upstream import five_spot
 
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.pod_policy import PodPolicy
@@ -11,7 +12,14 @@ from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
 from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, NotReadyError
-from homelab_autoscaler.webhook.handlers import PATH_CLAIMS, PATH_GROUPS, PATH_RECLAIMS, PATH_SLOTS, build_handlers
+from homelab_autoscaler.webhook.handlers import (
+    PATH_CLAIMS,
+    PATH_GROUPS,
+    PATH_RECLAIMS,
+    PATH_SCHEDULED_MACHINES,
+    PATH_SLOTS,
+    build_handlers,
+)
 
 
 class FakeClient:
@@ -81,6 +89,19 @@ def test_object_in_unwatched_namespace_is_allowed_with_warning(make):
     (warning,) = elsewhere.warnings
     assert 'manages only namespace "lab"' in warning
     assert not judges(EmptyCacheManager(), "lab")[PATH_CLAIMS](create_request(make.claim().to_json())).allowed
+
+
+def test_cluster_api_schedule_is_validated_in_any_namespace_if_cluster_api_is_enabled():
+    def decide(body, *, cluster_api=True):
+        handlers = build_handlers(EmptyCacheManager(), PodPolicy(), "lab", cluster_api=cluster_api)
+        decision = handlers[PATH_SCHEDULED_MACHINES](create_request(body, "aside"))
+        return decision.allowed, "manages only namespace" in "".join(decision.warnings)
+
+    invalid = five_spot.scheduled_machine(version="latest")
+    assert decide(five_spot.scheduled_machine()) == (True, False)
+    assert decide(invalid) == (False, False)
+    assert decide(invalid, cluster_api=False) == (True, True)
+    assert decide({"metadata": {"name": "a"}, "spec": {"slotRef": {"name": "a"}, "schedule": {}}}) == (True, True)
 
 
 def test_slot_missing_only_from_cache_does_not_cause_denial(make):
