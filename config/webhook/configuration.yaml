@@ -114,7 +114,7 @@ webhooks:
         port: 443
     rules:
       - apiGroups: [5spot.finos.org]
-        apiVersions: [v1beta1]
+        apiVersions: [v1beta1, v1alpha1]
         resources: [scheduledmachines]
         operations: [CREATE, UPDATE]
         scope: Namespaced

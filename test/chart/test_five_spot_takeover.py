@@ -1,6 +1,7 @@
 """Runs the commands of the guide for migrating from finos/5-spot, on a real API server."""
 
 import json
+import re
 
 import pytest
 from capi.backend_harness import capi_cluster_body
@@ -174,7 +175,7 @@ def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
             wait("all are taken over", lambda: phases() == {"web": "Active", "idle": "Inactive", "paused": "Disabled"})
             assert_both_versions_are_validated(world, "lab")
             assert migration_findings(world) == []
-            assert "web" in world.shell("homelab-autoscaler status -n lab")
+            assert re.search(r"sm/web +home +Active", world.shell("homelab-autoscaler status"))
             assert "Active" in world.shell("homelab-autoscaler explain sm/web -n lab")
             web, machine = world.client.get(ScheduledMachine, "web", "lab"), world.client.get(MACHINE, "web", "lab")
             assert (web.status.ready, web.metadata.finalizers) == (True, [five_spot.FINALIZER])

@@ -26,7 +26,13 @@ from homelab_autoscaler.cli.connection import (
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.output.formats import OutputFormat, OutputFormatOption, print_data, print_table
-from homelab_autoscaler.cli.output.status_table import machine_rows, pool_table, powered_on_machines, powered_on_table
+from homelab_autoscaler.cli.output.status_table import (
+    capi_table,
+    machine_rows,
+    pool_table,
+    powered_on_machines,
+    powered_on_table,
+)
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.slot.freeze import FreezeAnnotation, FreezeCause, find_active_freeze
 from homelab_autoscaler.views.snapshot import (
@@ -144,7 +150,8 @@ def _select(snapshot: PoolSnapshot, selected: list[Node | Group]) -> PoolSnapsho
     )
     pool_keys |= {(slot.namespace, slot.group) for slot in slots}
     groups = tuple(group for group in snapshot.groups if (group.namespace, group.name) in pool_keys)
-    return replace(snapshot, slots=slots, groups=groups)
+    schedules = tuple(schedule for schedule in snapshot.schedules if schedule.spec.slot_ref is not None)
+    return replace(snapshot, slots=slots, groups=groups, schedules=schedules)
 
 
 def _watch(read: Callable[[], PoolSnapshot], render: Callable[[PoolSnapshot], RenderableType]) -> None:
@@ -162,7 +169,11 @@ def _watch(read: Callable[[], PoolSnapshot], render: Callable[[PoolSnapshot], Re
 
 
 def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = False) -> RenderableType:
-    """Return one summary line per pool, followed by the table of machines. `namespace` is None for several."""
+    """Return one summary line per pool, followed by the tables of machines. `namespace` is None for several."""
+    capi_machines = [schedule for schedule in snapshot.schedules if schedule.spec.slot_ref is None]
+    capi = capi_table(capi_machines, with_namespace=namespace is None)
+    if not snapshot.slots and capi_machines:
+        return capi
     if not snapshot.slots:
         where = f" in namespace {namespace}" if namespace else ""
         return Text(as_invoked(f"No machines found{where}. To add some, run `homelab-autoscaler init`."))
@@ -176,7 +187,8 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
         for group in sorted(snapshot.groups, key=lambda group: (group.namespace, group.name))
     ]
     table = pool_table(snapshot, wide=wide, with_namespace=namespace is None)
-    return Stack(*lines, Text(), table) if lines else table
+    pools = Stack(*lines, Text(), table) if lines else table
+    return Stack(pools, Text(), capi) if capi_machines else pools
 
 
 def _describe_counts(group: Group) -> str:

@@ -9,6 +9,7 @@ from rich.table import Table
 from rich.text import Text
 
 from homelab_api import names
+from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from rich.console import RenderableType
 
     from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
@@ -83,6 +85,16 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
         styles = {"STATUS": STATUS_STYLES.get(summary.status, "")}
         row = [Text(cell or "-", styles.get(header, "")) for header, cell in cells.items() if is_shown[header]]
         table.add_row(*row, Text(as_invoked(summary.reason)))
+    return table
+
+
+def capi_table(machines: list[ScheduledMachine], *, with_namespace: bool) -> Table:
+    """Return the table of Cluster API machines, which have no slot and no known power state."""
+    table = _plain_table("CLUSTER API MACHINE", "CLUSTER", "PHASE")
+    for machine in machines:
+        name = f"{machine.namespace}/{machine.name}" if with_namespace else f"sm/{machine.name}"
+        cells = (name, machine.spec.cluster_name or "-", machine.status.phase or "-", machine.status.message)
+        table.add_row(*(Text(sanitize_message(cell)) for cell in cells))
     return table
 
 

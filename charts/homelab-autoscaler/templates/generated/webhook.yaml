@@ -174,6 +174,7 @@ webhooks:
           - '5spot.finos.org'
         apiVersions:
           - v1beta1
+          - v1alpha1
         operations:
           - CREATE
           - UPDATE
