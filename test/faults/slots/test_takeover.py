@@ -191,11 +191,11 @@ def test_frozen_pool_is_taken_over_and_stays_on_after_the_freeze(cluster):
 
 @pytest.mark.exhaustive
 def test_reclaim_before_the_takeover_ends_the_claim_without_a_shutdown(cluster):
-    claim = ready(cluster)
+    ready(cluster)
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
     cluster.start()
     cluster.run(300)
-    assert (cluster.reason(claim), cluster.commands()) == ("EmergencyReclaim", [])
+    assert (cluster.slot().status.last_claim.reason, cluster.commands()) == ("EmergencyReclaim", [])
 
 
 def test_cordon_of_a_ready_claims_node_stays_the_users(cluster):
