@@ -123,10 +123,8 @@ def frozen(inputs: GuardInput) -> Blocked | None:
 
 
 def previous_controller(inputs: GuardInput) -> Blocked | None:
-    """Do nothing while the controller of homecluster-dev/homelab-autoscaler runs, or before a slot's takeover."""
+    """Do nothing while the controller of homecluster-dev/homelab-autoscaler is running."""
     message = inputs.operator.other_controller(inputs.snapshot.now)
-    if message is None and inputs.snapshot.needs_takeover:
-        message = "the slot is not taken over yet. Run `homelab-autoscaler doctor` for the next step"
     return Blocked(TAKEOVER, message, inputs.after(inputs.settings.retry_interval), Effect.PAUSE) if message else None
 
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.slot.freeze import FreezeCause
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
@@ -25,7 +26,8 @@ MOVE_HINT: Final = (
 
 def takeover_wait(slot: Node) -> str:
     """Return the operator's message about why it has not taken the slot over, or ""."""
-    return next((entry.message for entry in slot.status.conditions if entry.reason == TAKEOVER), "")
+    reasons = (TAKEOVER, FreezeCause.DRY_RUN) if is_inherited_slot(slot) else (TAKEOVER,)
+    return next((entry.message for entry in slot.status.conditions if entry.reason in reasons), "")
 
 
 def is_inherited_slot(slot: Node) -> bool:

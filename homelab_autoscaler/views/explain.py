@@ -47,6 +47,7 @@ from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import FreezeCause
+from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
 from homelab_autoscaler.views.models import Action, Deadline, Explanation, Line
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
@@ -110,6 +111,8 @@ def explain_slot(
         closed_schedule: Why the schedule forbids a claim now, or None if it allows one.
     """
     snapshot = replace(snapshot, dry_run=is_pool_in_dry_run(snapshot.group))
+    if snapshot.needs_takeover:
+        return _explain_takeover(snapshot, settings, commands, schedule_text)
     status = _current_status(snapshot, settings)
     summary = _summary(snapshot, status, settings)
     return Explanation(
@@ -121,6 +124,23 @@ def explain_slot(
         next=_next_step_for_owner(snapshot, status) or _next_step(snapshot, status, closed_schedule),
         deadlines=tuple(_deadlines(snapshot, status, settings)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
+        details=detail_lines(snapshot, settings, schedule_text),
+    )
+
+
+def _explain_takeover(
+    snapshot: SlotSnapshot, settings: Settings, commands: CommandBuilder, schedule_text: str
+) -> Explanation:
+    slot = snapshot.slot
+    return Explanation(
+        namespace=slot.namespace,
+        name=slot.name,
+        status=DisplayStatus.UNMANAGED,
+        summary=_sentence(takeover_wait(slot) or "the slot is not taken over from the previous operator yet"),
+        conditions=(),
+        next="The machine is not powered on or off until its slot is taken over.",
+        deadlines=(),
+        actions=(Action("Find the next step of the migration", commands.own("doctor")),),
         details=detail_lines(snapshot, settings, schedule_text),
     )
 

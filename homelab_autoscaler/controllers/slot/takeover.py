@@ -23,6 +23,7 @@ from homelab_autoscaler.controllers.slot.status import find_error
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
 from homelab_autoscaler.slot.takeover import TAKEOVER, is_inherited_claim, is_inherited_slot
 
@@ -42,8 +43,10 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
     slot = snapshot.slot
     # An invalid slot cannot be shut down, so the operator's finalizers would only keep it from being moved.
     error = None if slot.deleting else find_error(deps, snapshot)
-    if reason := error.message if error else _describe_wait(deps, snapshot):
-        waiting = new_condition(SlotCondition.WAITING, True, TAKEOVER, f"the slot is not taken over yet: {reason}")
+    reason = error.message if error else _describe_wait(deps, snapshot)
+    if reason or snapshot.dry_run:
+        message = f"the slot is not taken over yet: {reason}" if reason else _predict(deps, snapshot)
+        waiting = new_condition(SlotCondition.WAITING, True, TAKEOVER if reason else FreezeCause.DRY_RUN, message)
         solved = [kind for kind in _ERROR_CONDITIONS if error is None or kind != error.type]
         deps.slot_conditions.set(slot, *filter(None, (waiting, error)), drop=solved)
         return StepResult(deps.after_retry_interval(snapshot.now))
@@ -71,12 +74,20 @@ def replace_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
     deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
 
 
+def _predict(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
+    """Return the message of a dry run."""
+    claim, action = snapshot.owning_claim, ""
+    if snapshot.power is PowerState.ON:
+        action = f", and adopt the running machine {snapshot.slot.name}" if _is_unclaimed(deps, snapshot) else ""
+    elif claim is not None and claim.wants_machine and not _was_started(snapshot, claim):
+        action = f", then power on machine {snapshot.slot.name} for the pending claim {claim.name}"
+    return f"would take over the slot{action}; the operator is in dry-run mode"
+
+
 def _describe_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
     """Return why the takeover has to wait, or ""."""
     if message := deps.previous_controller.describe_active_controller(snapshot.now):
         return message
-    if snapshot.dry_run:
-        return "the operator is in dry-run mode. The takeover will not power the machine on or off"
     for job in snapshot.unfinished_jobs():
         if (identity := identify_job(job)) is not None and not identity.from_env:
             return f"its Job is still running. If it is stuck, run `kubectl delete job -n {job.namespace} {job.name}`"

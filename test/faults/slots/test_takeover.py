@@ -1,5 +1,6 @@
 """Taking over from homecluster-dev/homelab-autoscaler sends no power command, and leaves slots that work normally."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
 
@@ -13,6 +14,8 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.commands import explain
 from homelab_autoscaler.cli.commands.manifests import app
 from homelab_autoscaler.runtime import MergePatch
 
@@ -217,12 +220,19 @@ def test_takeover_waits_while_the_previous_controller_holds_its_lease(cluster):
     assert cluster.refetch(claim).metadata.finalizers == [names.FINALIZER_MACHINE]
 
 
-def test_stuck_job_is_reported_with_the_command_that_deletes_it(cluster):
+def test_stuck_job_is_reported_with_the_command_that_deletes_it(cluster, monkeypatch, capsys):
     cluster.set_power_script("off", "m", image_missing=True)
     job = running(cluster, "draining", cordon=True).run_job("shutdown")
     cluster.start()
     cluster.run(60)
     assert f"kubectl delete job -n lab {job.name}" in waiting_message(cluster)
+
+    monkeypatch.setenv("COLUMNS", "200")
+    monkeypatch.setattr(explain, "open_cluster", lambda *_: nullcontext(Cluster(cluster.client, cluster.clock)))
+    explain.explain(["m"])
+    output = capsys.readouterr().out
+    assert job.name in output
+    assert "not powered on or off until its slot is taken over" in output
 
 
 @pytest.mark.matrix
@@ -232,7 +242,8 @@ def test_dry_run_leaves_the_takeover_to_the_real_run(cluster, state):
     cluster.assembly = replace(cluster.assembly, dry_run=True)
     cluster.start()
     cluster.run(900)
-    assert "dry-run mode" in waiting_message(cluster)
+    assert waiting_message(cluster).startswith("would take over the slot")
+    assert ("adopt the running machine" in waiting_message(cluster)) is (state is draining)
     cluster.kill_operator()
     cluster.assembly = replace(cluster.assembly, dry_run=False)
     take_over(cluster)
