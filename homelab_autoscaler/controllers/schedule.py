@@ -178,8 +178,8 @@ class ScheduledMachineReconciler:
         resolution = self._resolver.resolve(machine, now) if is_resolvable else None
         observed = backend.observe(machine, now)
         answer = None if resolution is None else spot_schedule_status(machine, observed, resolution, now)
-        answered = machine.model_copy(update={"status": machine.status.model_copy(update={"spot_schedule": answer})})
-        return build_schedule_snapshot(machine, self._deps.schedule_states.get(answered, now), observed, now, answer)
+        state = self._deps.schedule_states.get(machine.with_spot_schedule(answer), now)
+        return build_schedule_snapshot(machine, state, observed, now, answer)
 
     def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
         """Run the rule's action. A denial by the API server becomes a failed outcome with the server's message."""

@@ -16,7 +16,6 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import (
     SCHEDULE_PROVIDER_GROUP,
     MachineCondition,
-    MachinePhase,
     MachineReason,
     SpotScheduleStatus,
 )
@@ -141,7 +140,7 @@ def _was_active(machine: ScheduledMachine, observed: ObservedMachine) -> bool:
     if status.shutdown_started_at is not None or observed.terminating:
         return False
     was_open = any(entry.type == MachineCondition.SCHEDULED and entry.status == "True" for entry in status.conditions)
-    return observed.exists or was_open or status.phase is MachinePhase.ACTIVE
+    return observed.exists or was_open
 
 
 @dataclass(frozen=True, slots=True)

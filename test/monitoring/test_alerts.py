@@ -79,7 +79,7 @@ CASES = {
         15,
         {"schedule": "lab/web"},
         "1x90",
-        "1x10",
+        "1x5",
     ),
     "StartupPaused": slot_case("StartupPaused", 60),
     "PoweredOff": manager_case(

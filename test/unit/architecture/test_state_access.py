@@ -56,6 +56,7 @@ READABLE_STATUS_FIELDS = {
     "manager_away": "time without an operator counts as unknown energy use",
     "meters": "a power Job is told which meters have worked before; it never selects an operation",
     "observed_generation": "shows whether the spec has changed",
+    "spot_schedule": "the last known answer of a schedule provider must survive a restart",
     **dict.fromkeys(
         ("last_scheduled_time", "next_cleanup", "reclaim", "shutdown_started_at", "skip_until"),
         "a ScheduledMachine stores timestamps that must survive a restart",
@@ -105,6 +106,7 @@ READABLE_CONDITIONS = {
     "NEEDS_HUMAN": "the type of a guard's result, not read from the API server",
     "NO_DEADLINE": "records that the operator removed the deadline and has to set a new one",
     "POWER_UNKNOWN": "used in messages only",
+    "SCHEDULED": "an open window stays open until a newly referenced schedule provider answers",
 }
 
 TAKEOVER_MODULES = "slot/takeover.py"

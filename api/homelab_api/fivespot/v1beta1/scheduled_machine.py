@@ -453,6 +453,10 @@ class ScheduledMachine(TolerantObject):
     status: ScheduledMachineStatus = Field(default_factory=ScheduledMachineStatus)
     """Current state and the next scheduled change."""
 
+    def with_spot_schedule(self, answer: SpotScheduleStatus | None) -> ScheduledMachine:
+        """Return a copy that has this `status.spotSchedule`."""
+        return self.model_copy(update={"status": self.status.model_copy(update={"spot_schedule": answer})})
+
     @classmethod
     def _placeholders(cls, metadata: JsonObject, status: JsonObject) -> JsonObject:
         """Keep the slot of the schedule's own claim, which is named `<slot>-<hash>`, so that the claim stays."""
