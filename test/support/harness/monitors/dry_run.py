@@ -97,7 +97,7 @@ def _actions(entry: ObjectChange, state: ReplayState) -> Iterator[tuple[str, str
     elif entry.kind == "node" and _is_draining(entry.after) and not _is_draining(entry.before):
         slots = (slot for slot in state.all("slot") if slot["spec"]["kubernetesNodeName"] == entry.name)
         yield from ((slot["metadata"]["name"], "drain") for slot in slots)
-    elif entry.kind == "claim" and entry.created and body["spec"]["request"].get("call") == "Adopt":
+    elif entry.kind == "claim" and entry.created and body["spec"]["request"]["call"] == "Adopt":
         yield body["spec"]["slotRef"]["name"], "adopt"
     elif entry.kind == "reclaim" and entry.created and body["spec"].get("source") == "PowerButton":
         yield entry.name, "leave on"

@@ -127,7 +127,7 @@ class GroundTruthMonitor(Monitor):
             facts.was_used = True
             facts.power_off_ordered = facts.failed_startup = False
             facts.failed_while_running = facts.open_ended_claim_lost = False
-            if claim["spec"]["request"].get("call") == "Manual":
+            if claim["spec"]["request"]["call"] == "Manual":
                 facts.skipped_until = None
         elif not requests_machine(entry.before):
             return
@@ -135,12 +135,12 @@ class GroundTruthMonitor(Monitor):
             by_user = annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
             facts.power_off_ordered |= by_user
             window = self._windows.for_slot(slot, entry.at, state)
-            if window is not None and window.open and (by_user or claim["spec"]["request"].get("call") == "Schedule"):
+            if window is not None and window.open and (by_user or claim["spec"]["request"]["call"] == "Schedule"):
                 facts.skipped_until = window.until or entry.at + timedelta(days=1)
         elif phase(claim) == "failed" and claim["status"].get("reason") not in {"Superseded", "EmergencyReclaim"}:
             facts.failed_startup = phase(entry.before) != "ready"
             facts.failed_while_running = state.power.get(slot) == "up" and node_ready(slot, state) == "True"
-            is_open_ended = claim["spec"]["request"].get("call") == "Manual" and "expiresAt" not in claim["spec"]
+            is_open_ended = claim["spec"]["request"]["call"] == "Manual" and "expiresAt" not in claim["spec"]
             facts.open_ended_claim_lost = is_open_ended and not facts.failed_startup
 
     def _on_schedule(self, entry: ObjectChange, state: ReplayState) -> None:
@@ -185,7 +185,7 @@ class GroundTruthMonitor(Monitor):
             return "its claim has expired"
         if _has_kill_switch(slot, state):
             return "the kill switch is on"
-        if claim["spec"]["request"].get("call") == "Schedule" and (window is None or window.open is False):
+        if claim["spec"]["request"]["call"] == "Schedule" and (window is None or window.open is False):
             return "its window has closed"
         if self.is_outside_window(slot, at, state) and annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) != "true":
             return "the slot's window has closed"

@@ -100,17 +100,16 @@ class HistoryBuilder:
         *,
         committed: bool = False,
         schedule_uid: str = "",
-        call: str = "",
+        call: str = "IncreaseSize",
         **spec: Any,
     ) -> HistoryBuilder:
         """Create or update a claim for the slot. A new claim has no phase."""
         annotations = {ANNOTATION_MACHINE_UID: schedule_uid} if schedule_uid else None
         finalizers = [names.FINALIZER_MACHINE] if committed else []
         status: JsonObject = {"phase": phase, "attempt": 1} if phase else {"attempt": 1}
-        fields = {
-            "spec": {"slotRef": {"name": "m"}, "request": {"call": call} if call else {}, **spec},
-            "status": status,
-        }
+        if ("claim", name) not in self._objects:
+            spec["request"] = {"call": call}
+        fields = {"spec": {"slotRef": {"name": "m"}, **spec}, "status": status}
         return self.put("claim", name, **fields, finalizers=finalizers, annotations=annotations)
 
     def schedule(self, schedule: JsonObject, **spec: Any) -> HistoryBuilder:
