@@ -14,6 +14,7 @@ from homelab_api.meta import ResourceInfo
 from homelab_autoscaler.runtime import Cache, ForbiddenError, Request, StopSignal
 from homelab_autoscaler.runtime.cache import ReflectorOptions
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
+from homelab_autoscaler.runtime.client.transport import Reply
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.resolver import ScheduleProvider, ScheduleProviderResolver, read_answer
@@ -80,10 +81,8 @@ def test_stored_reference_to_another_api_group_is_invalid():
 def running_resolver():
     """Yield a resolver with a real cache. The API server serves the kind, and `source` supplies its objects."""
     resources = [{"kind": "TideSchedule", "name": PLURAL, "namespaced": True}]
-    discovery = SimpleNamespace(
-        status=200, body=orjson.dumps({"versions": [{"version": "v1"}], "resources": resources})
-    )
-    client = SimpleNamespace(transport=SimpleNamespace(request=lambda *_: discovery))
+    discovery = Reply(200, {}, orjson.dumps({"versions": [{"version": "v1"}], "resources": resources}))
+    client = SimpleNamespace(transport=SimpleNamespace(request=lambda *_, **__: discovery))
     clock, source, stop, enqueued = FakeClock(), FakeSource(TideSchedule.resource), StopSignal(), []
     cache = Cache(None, clock, options=ReflectorOptions(streaming_list=False), make_source=lambda *_: source)
     thread = threading.Thread(target=cache.run, args=(stop,))
