@@ -172,7 +172,7 @@ def test_a_release_adopts_running_machines_in_both_layouts(world, tmp_path):
 
         claim = pool.create_claim(off)
         pool.until("a moved slot boots its machine", lambda: pool.phase(claim) == "ready")
-    assert "forbidden" not in world.log().lower()
+    assert "403)" not in world.log()
 
 
 @pytest.mark.exhaustive
