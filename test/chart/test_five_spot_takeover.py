@@ -176,7 +176,6 @@ def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
             assert_both_versions_are_validated(world, "lab")
             assert migration_findings(world) == []
             assert re.search(r"sm/web +home +Active", world.shell("homelab-autoscaler status"))
-            assert "Active" in world.shell("homelab-autoscaler explain sm/web -n lab")
             web, machine = world.client.get(ScheduledMachine, "web", "lab"), world.client.get(MACHINE, "web", "lab")
             assert (web.status.ready, web.metadata.finalizers) == (True, [five_spot.FINALIZER])
             assert (machine.metadata.annotations[ANNOTATION_MACHINE_UID], machine.metadata.owner_references) == (

@@ -98,7 +98,7 @@ def test_spec_enabled_removes_the_machine_gracefully_and_yields_to_the_kill_swit
 
 
 @pytest.mark.requirement("RECLAIM-90")
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.parametrize("shape", SCHEDULES)
 def test_reclaim_disables_one_field_and_enabling_it_returns_the_machine(web, shape):
     web.start(SCHEDULES[shape])
@@ -111,7 +111,7 @@ def test_reclaim_disables_one_field_and_enabling_it_returns_the_machine(web, sha
 
 
 @pytest.mark.requirement("RECLAIM-91")
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.parametrize("shape", SCHEDULES)
 def test_return_keeps_a_field_false_that_a_user_set_before_the_reclaim(web, shape, capsys):
     web.start(SCHEDULES[shape], gracefulShutdownTimeout="1h")
@@ -140,7 +140,7 @@ def test_return_keeps_a_field_false_that_a_user_set_after_an_automatic_return(we
 
 
 @pytest.mark.requirement("RECLAIM-92")
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("old", "new"),
     [(INLINE, {**REFERENCE, "enabled": None}), (INLINE, REFERENCE), (REFERENCE, INLINE)],

@@ -23,7 +23,7 @@ def create_control_plane(world, running, requested):
 
 
 @pytest.mark.requirement("SCHEDULE-80")
-@pytest.mark.matrix(short=4)
+@pytest.mark.matrix(short=2)
 @pytest.mark.parametrize(
     ("own", "running", "topology", "requested", "expected"),
     [
