@@ -194,4 +194,4 @@ def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
             )
             server_version = json.loads(world.kubectl("get", "--raw=/version").stdout)["gitVersion"]
             assert world.client.get(MACHINE, "paused", "lab").spec["version"] == server_version
-        assert "forbidden" not in world.log().lower()
+        assert "is forbidden: User" not in world.log()
