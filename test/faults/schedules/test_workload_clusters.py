@@ -16,6 +16,7 @@ from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
 from homelab_autoscaler.doctor.pool import check_workload_clusters
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
+from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DRAIN
 
@@ -111,6 +112,19 @@ def test_node_is_tainted_configured_and_drained_in_its_workload_cluster(running)
     running.node_client.delete(PodDisruptionBudget, "never", "lab")
     wait_until_removed(running)
     assert operator_pod_writes(running) == ["work"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("WORKLOAD-1")
+def test_machine_version_and_agent_state_come_from_the_workload_cluster(world):
+    version = 200, orjson.dumps({"gitVersion": "v1.30.99"})
+    world.intercept_requests(lambda _, target: version if target == "/workload/version" else None)
+    world.start_machine()
+    assert machine(world)["spec"]["version"] == "v1.30.99"
+    spec = {"nodeName": "web", "containers": [{"name": "agent", "image": "agent"}]}
+    agent = {"metadata": {"name": "agent", "labels": AGENT_LABELS}, "spec": spec}
+    world.node_client.create_json(Pod, agent, names.AGENT_NAMESPACE)
+    world.until("the agent is ready", lambda: reported(world, "AgentReady")[0] == "WorkloadAgentReady", 70, step=10)
 
 
 @pytest.mark.requirement("WORKLOAD-2")

@@ -2,6 +2,7 @@
 
 import gzip
 import itertools
+import queue
 import re
 from contextlib import closing
 from dataclasses import replace
@@ -36,8 +37,8 @@ def response(body, status=200, header=b""):
     return [b"HTTP/1.1 %d X\r\n%sContent-Length: %d\r\n\r\n%s" % (status, header, len(body), body)]
 
 
-def connect(content):
-    return closing(connection.WorkloadConnection("lab/far", parse_kubeconfig(content), SystemClock(), tuple, print))
+def connect(content, on_change=print):
+    return closing(connection.WorkloadConnection("lab/far", parse_kubeconfig(content), SystemClock(), tuple, on_change))
 
 
 @pytest.mark.parametrize(
@@ -80,6 +81,24 @@ def test_slow_response_ends_at_the_deadline_and_stops_further_requests(monkeypat
             cluster.get_node("web")
         with pytest.raises(ApiError, match="the workload cluster is unreachable"):
             cluster.get_node("web")
+
+
+@pytest.mark.requirement("WORKLOAD-2")
+def test_watch_reports_a_changed_node_and_ends_an_outage():
+    def respond(request):
+        if b"watch=true" in request:
+            return [UNENDING, orjson.dumps({"type": "MODIFIED", "object": NODE}) + b"\n"]
+        return response(NODE)
+
+    changes = queue.SimpleQueue()
+    with HostileServer(lambda _: response({}, 401)) as server, connect(server.kubeconfig(), changes.put) as cluster:
+        cluster.start()
+        assert changes.get(timeout=60) is None
+        assert cluster.is_in_outage
+        server.respond = respond
+        while changes.get(timeout=60) != "web":
+            pass
+        assert cluster.get_node("web").uid == "1"
 
 
 def test_token_is_sent_only_to_the_server_of_the_certificate(monkeypatch):

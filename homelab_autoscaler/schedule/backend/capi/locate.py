@@ -27,7 +27,7 @@ from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Collection
 
     from homelab_api.fivespot.v1beta1 import KubeconfigSecretRef, ScheduledMachine
     from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
@@ -146,7 +146,7 @@ class NodeLocator:
 
     def _read_workload_nodes(
         self, machine: ScheduledMachine, capi_machine: Unstructured | None, names: Collection[str]
-    ) -> tuple[NodeLocation, Mapping[str, CoreNode]] | None:
+    ) -> tuple[NodeLocation, dict[str, CoreNode]] | None:
         """Return the machine's workload cluster and its nodes with these names, or None if there is no such cluster.
 
         Raises:

@@ -156,7 +156,7 @@ class WorkloadConnection:
             try:
                 self._watch(self.probe())
             except Exception as error:  # noqa: BLE001 - a bad response must not end the loop
-                if not self.is_closed and not self.is_in_outage:
+                if not (self.is_in_outage or self._closed.is_set()):
                     cause = error.reason if isinstance(error, ApiError) else type(error).__name__
                     log.warning("cannot watch the nodes of a workload cluster", secret=self._name, cause=cause)
             backoff.wait(self._closed)

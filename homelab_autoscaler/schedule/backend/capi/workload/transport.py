@@ -29,7 +29,7 @@ class _UncompressedPool(urllib3.HTTPSConnectionPool):
     """Never decompresses a response, which would bypass the size limit."""
 
     def urlopen(self, *args: Any, **kwargs: Any) -> urllib3.BaseHTTPResponse:
-        return super().urlopen(*args, **kwargs, decode_content=False)
+        return super().urlopen(*args, **kwargs | {"decode_content": False})
 
 
 class GuardedTransport(Transport):
@@ -47,13 +47,13 @@ class GuardedTransport(Transport):
         class GuardedSocket(ssl.SSLSocket):
             received = 0
 
-            def sendall(self, *args: Any) -> None:  # type: ignore[override]
+            def sendall(self, *args: Any) -> None:
                 self.received = 0
                 with lock:
                     sockets.add(self)
                 super().sendall(*args)
 
-            def recv_into(self, *args: Any) -> int:  # type: ignore[override]
+            def recv_into(self, *args: Any) -> int:
                 if self.received > _MAX_RESPONSE_BYTES or deadline.remaining(clock) == 0:
                     raise OSError("the response is too large or too slow")
                 count = super().recv_into(*args)
