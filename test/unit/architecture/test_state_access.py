@@ -70,6 +70,7 @@ READABLE_STATUS_FIELDS = {
             "machine_ref",
             "node_ref",
             "provider_id",
+            "workload_cluster",
         ),
         "a ScheduledMachine records what was created for it",
     ),

@@ -63,6 +63,6 @@ class ClusterUnusableError(Exception):
         self.reason = reason
         self.text = text
 
-    def condition(self, condition_type: MachineCondition, suffix: str = "") -> Condition:
+    def to_condition(self, condition_type: MachineCondition, suffix: str = "") -> Condition:
         """Return a condition of this type that reports the problem."""
         return new_condition(condition_type, False, self.reason, self.text + suffix)

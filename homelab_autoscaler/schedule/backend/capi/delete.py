@@ -187,7 +187,7 @@ class MachineDeleter:
             # The node may run pods, even if the Machine has no node name yet. Cluster API may be cut off as well.
             hint = ". The machine stays until its node can be drained. To remove it anyway, set spec.killSwitch to true"
             suffix = ("" if capi_machine.deleting else hint) + abandon_hint(scheduled_machine)
-            return BackendResult(done=False, conditions=(problem.condition(MachineCondition.MACHINE_READY, suffix),))
+            return BackendResult(done=False, conditions=(problem.to_condition(MachineCondition.MACHINE_READY, suffix),))
         if objects.node is not None:
             pending_drain = _drain(objects.location.cluster, scheduled_machine, objects.node, removal, now)
             if pending_drain is not None:

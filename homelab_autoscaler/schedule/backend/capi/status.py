@@ -65,7 +65,7 @@ def reachable_conditions(objects: CapiObjects) -> tuple[Condition, ...]:
     """Return the WorkloadClusterReachable condition, or () for a machine in the management cluster."""
     location, condition_type = objects.location, MachineCondition.WORKLOAD_CLUSTER_REACHABLE
     if location.problem is not None:
-        return (location.problem.condition(condition_type),)
+        return (location.problem.to_condition(condition_type),)
     return (new_condition(condition_type, True, MachineReason.REACHABLE),) if location.workload is not None else ()
 
 
@@ -76,7 +76,7 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
         return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(scheduled_machine, stuck[0]))
     capi_machine, location = objects.machine, objects.location
     if location.problem is not None:
-        return location.problem.condition(MachineCondition.MACHINE_READY)
+        return location.problem.to_condition(MachineCondition.MACHINE_READY)
     if capi_machine is None:
         leftover_note = f", but its node {location.leftover_node.name} still exists" if location.leftover_node else ""
         return _condition(False, MachineReason.NO_MACHINE, f"the Machine does not exist{leftover_note}")
