@@ -42,7 +42,7 @@ def install_five_spot(world, version):
 
     def deployment(name):
         labels = {"app": name}
-        pod = {"schedulerName": "nobody", "containers": [{"name": "main", "image": "previous"}]}
+        pod = {"schedulerName": "none", "containers": [{"name": "main", "image": "previous"}]}
         spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
         metadata = {"name": name, "namespace": "5spot-system"}
         return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}
