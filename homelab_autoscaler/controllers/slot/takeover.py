@@ -21,7 +21,9 @@ from homelab_autoscaler.controllers.slot import operations
 from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import find_error
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.node.retention import StorageFinding, StorageReason
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
@@ -51,7 +53,7 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
         deps.slot_conditions.set(slot, *filter(None, (waiting, error)), drop=solved)
         return StepResult(deps.after_retry_interval(snapshot.now))
     _adopt_cordon(deps, snapshot)
-    if any(_update_claim(deps, snapshot, claim) for claim in snapshot.claims):
+    if _keep_node(deps, snapshot) or any(_update_claim(deps, snapshot, claim) for claim in snapshot.claims):
         return stop_and_requeue(deps, snapshot)
     if _is_unclaimed(deps, snapshot) and snapshot.power is PowerState.ON:
         return operations.adopt(deps, snapshot)
@@ -166,6 +168,16 @@ def _was_started(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     created = claim.metadata.creation_timestamp or snapshot.now
     startups = (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and job.succeeded)
     return any((job.metadata.creation_timestamp or created) >= created for job in startups)
+
+
+def _keep_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Keep a Node that is out of service, because a shutdown hides its storage drivers. Return True after the write."""
+    if snapshot.node is None or snapshot.unusable_reason is None or StorageFinding.read(snapshot.slot):
+        return False
+    detail = "the node may have local storage, and its CSI drivers are unknown until it is in service again"
+    annotations = {names.ANNOTATION_LOCAL_STORAGE: StorageFinding(StorageReason.UNKNOWN, detail).serialize()}
+    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
+    return True
 
 
 def _adopt_cordon(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:

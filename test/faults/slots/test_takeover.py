@@ -172,9 +172,12 @@ def test_machine_that_is_off_stays_off_until_the_next_scale_up(cluster, state):
     state(cluster)
     commands = take_over(cluster)
     assert (cluster.power(), cluster.claims()) == ("off", [])
+    assert cluster.node() is not None, "the node may have local storage"
 
     cluster.claim_and_wait_until_ready()
     assert cluster.commands() == [*commands, "on"]
+    cluster.run(5)
+    assert names.ANNOTATION_LOCAL_STORAGE not in cluster.slot().metadata.annotations
 
 
 def test_pending_claim_with_old_deadline_gets_its_machine(cluster):
