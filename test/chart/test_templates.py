@@ -63,12 +63,14 @@ def without_helm_metadata(body):
 
 def test_every_kustomize_option_has_a_helm_value():
     folders = {path.parent.relative_to(CONFIG).as_posix() for path in CONFIG.rglob("kustomization.yaml")}
-    assert folders - {"default", "samples", *DEFAULT_FOLDERS} == set(OPTIONS)
+    assert folders - {"default", "samples", "workload-cluster", *DEFAULT_FOLDERS} == set(OPTIONS)
 
 
 @pytest.mark.parametrize("option", ["none", "all", *OPTIONS])
 def test_chart_output_matches_kustomize_output(render, tmp_path, option):
     folders = {"none": [], "all": sorted(set(OPTIONS) - {"agent"})}.get(option, [option])
+    if option == "components/workload-clusters":
+        folders.insert(0, "components/cluster-api")
     with_crds = option not in OPTIONS
     config = os.path.relpath(CONFIG, tmp_path)
     agents = [name for name in folders if name.startswith("agent")]
