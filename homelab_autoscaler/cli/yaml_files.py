@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -16,6 +17,15 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 
+class _Loader(yaml.SafeLoader):
+    """A YAML loader that reads timestamps, `=` and values such as `10:20:30` as strings, as kubectl does."""
+
+    def resolve(self, kind: type[yaml.Node], value: str, implicit: tuple[bool, bool]) -> str:
+        tag: str = super().resolve(kind, value, implicit)  # type: ignore[no-untyped-call]
+        is_string = kind is yaml.ScalarNode and (":" in value or tag.endswith((":timestamp", ":value")))
+        return self.DEFAULT_SCALAR_TAG if is_string else tag
+
+
 def read_documents(files: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
     """Yield `(location, object)` for each object in the YAML files. A `kind: List` yields its items. "-" is stdin.
 
@@ -25,7 +35,7 @@ def read_documents(files: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
     for file in files:
         try:
             text = sys.stdin.read() if file == "-" else Path(file).read_text(encoding="utf-8")
-            documents = list(yaml.safe_load_all(text))
+            documents = list(yaml.load_all(text, _Loader))
         except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
             raise UsageError(f"cannot read {file}: {error}") from error
         for number, document in enumerate(documents, 1):
@@ -46,16 +56,22 @@ def _list_items(document: Any) -> Iterable[Any]:
     return [document]
 
 
-class _NoAliasDumper(yaml.SafeDumper):
-    """A YAML dumper that repeats shared values instead of using anchors."""
+class _Dumper(yaml.SafeDumper):
+    """A YAML dumper for kubectl. It repeats shared values instead of using anchors."""
 
     def ignore_aliases(self, data: object) -> bool:
         del data
         return True
 
 
+# kubectl reads more plain values as booleans or numbers than PyYAML, such as y, 08 and 1e3. This makes them quoted.
+_Dumper.add_implicit_resolver(  # type: ignore[no-untyped-call]
+    "!ambiguous", re.compile(r"([yYnN]|[-+]?[\d.][\d._]*([eE][-+]?\d+)?|[-+]?0[oOxXbB][\da-fA-F_]+)$"), None
+)
+
+
 def as_yaml(objects: Iterable[JsonObject]) -> str:
     """Return the objects as a multi-document YAML string."""
     return yaml.dump_all(
-        list(objects), Dumper=_NoAliasDumper, sort_keys=False, allow_unicode=True, width=110, explicit_start=True
+        list(objects), Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=110, explicit_start=True
     )

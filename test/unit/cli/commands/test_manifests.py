@@ -100,6 +100,14 @@ def test_migrate_prints_manifests_to_stdout_and_notes_to_stderr(tmp_path):
     assert "Group rack: spec.adoptRunningMachines was set" in result.stderr
 
 
+@pytest.mark.parametrize(
+    "value", ["'y'", "'08'", "'1e3'", "'0o17'", "11:22:33:44:55:56", "2026-03-04T09:38:15Z", "2026-03-04", "="]
+)
+def test_migrate_keeps_a_value_that_kubectl_reads_as_a_string(value):
+    secret = f"apiVersion: v1\nkind: Secret\nmetadata:\n  name: bmc\nstringData:\n  password: {value}\n"
+    assert "password: '{}'\n".format(value.strip("'")) in CliRunner().invoke(app, ["migrate"], input=secret).stdout
+
+
 def test_migrate_reads_standard_input():
     result = CliRunner().invoke(app, ["migrate"], input=V1ALPHA1_MANIFESTS)
     assert [body["metadata"]["name"] for body in yaml.safe_load_all(result.stdout)] == ["other", "pc-1", "rack"]
