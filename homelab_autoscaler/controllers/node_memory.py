@@ -1,19 +1,19 @@
 """The node memory controller: restores a machine's labels, taints and annotations, and keeps their record up to date.
 
-It also keeps the labels and annotations from the specs on the Node. It has its own queue and ignores locks, claims,
-freezes and reclaims, so that a new Node gets its metadata as early as possible, even after a manual power-on.
+It also keeps those from the specs on the Node. It has its own queue and does not wait for locks, claims,
+freezes or reclaims, so that a new Node gets its metadata as early as possible, even after a manual power-on.
 See docs/design/remembered-nodes.md.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
-from homelab_autoscaler.lifecycle.node.applied import metadata_changes, report_applied
+from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.memory import (
     mark_pool_member,
     remember_node,
@@ -21,10 +21,16 @@ from homelab_autoscaler.lifecycle.node.memory import (
     restore_patch,
     slot_node,
 )
+from homelab_autoscaler.lifecycle.node.patches import drift_patch
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
+from homelab_autoscaler.runtime.client import TokenBucket
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+
+_DRIFT_BURST: Final = 10
+_DRIFT_INTERVAL_SECONDS: Final = 30
+"""After a burst, the time between writes to one Node. Another controller may revert each of them at once."""
 
 
 class NodeMemoryReconciler:
@@ -32,12 +38,14 @@ class NodeMemoryReconciler:
 
     def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps
+        self._drift_limits: dict[Request, TokenBucket] = {}
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one slot. It writes the Node at most once, and the watch event triggers the next reconcile."""
         deps = self._deps
         snapshot = deps.snapshots.read(request.namespace, request.name)
         if snapshot is None or snapshot.needs_takeover:
+            self._drift_limits.pop(request, None)
             return Result()
         if find_older_slot(snapshot.slot, deps.slots_for_node(snapshot.node_name)):
             return Result()
@@ -52,8 +60,11 @@ class NodeMemoryReconciler:
             deps.node_writer.apply(node, patch)
         else:
             remember_node(deps.client, deps.recorder, snapshot)
-            if node is not None and (changes := metadata_changes(node, snapshot.slot, snapshot.group)):
-                report_applied(deps.recorder, snapshot.slot, node, deps.node_writer.apply(node, {"metadata": changes}))
+            if node is not None and (patch := drift_patch(node, snapshot.slot, snapshot.group, snapshot.owning_claim)):
+                limit = TokenBucket(1 / _DRIFT_INTERVAL_SECONDS, _DRIFT_BURST, deps.clock)
+                if not self._drift_limits.setdefault(request, limit).try_take():
+                    return Result(requeue_after=_DRIFT_INTERVAL_SECONDS)
+                report_applied(deps.recorder, snapshot.slot, node, deps.node_writer.apply(node, patch))
         settled_at = resources_settled_at(node) if node is not None else None
         if settled_at is None or settled_at <= snapshot.now:
             return Result()

@@ -51,6 +51,7 @@ def configured_metadata(slot: Node, group: Group | None) -> ConfiguredMetadata:
                 result.labels[key] = value
         for taint in spec.node_taints:
             if accepts(f"{prefix}.nodeTaints", reserved_keys.TAINTS, taint.key, taint.value or ""):
+                result.taints = [old for old in result.taints if (old.key, old.effect) != (taint.key, taint.effect)]
                 result.taints.append(taint.model_copy(update={"time_added": None}))
     size = sum(len((key + value).encode()) for key, value in slot.spec.node_annotations.items())
     if size > MAX_NODE_ANNOTATIONS_SIZE:

@@ -117,7 +117,7 @@ class GroupSpec(Spec):
     node_readiness_taints: Taints = Field(default_factory=lambda: list(DEFAULT_READINESS_TAINTS))
     """A node is not ready for pods while it has one of these taints. Defaults to Cilium's taint. Use `[]` for none."""
     node_taints: Taints = Field(default_factory=list)
-    """Taints added to every node of the pool when it is ready."""
+    """Taints kept on every node of the pool while its claim is ready."""
     node_labels: Labels = Field(default_factory=dict)
     """Labels kept on every node of the pool."""
     min_size: Size = 0

@@ -130,7 +130,7 @@ class SlotSpec(Spec):
     node_annotations: NodeAnnotations = Field(default_factory=dict)
     """Annotations kept on this machine's node."""
     node_taints: Taints = Field(default_factory=list)
-    """Taints added to this machine's node, in addition to the pool's."""
+    """Taints kept on this machine's node, in addition to the pool's."""
     taints_to_remove: Taints = Field(default_factory=list)
     """Taints to leave out of the pool's template, matched by key. They are not removed from the node."""
     kill_if_commands: Annotated[

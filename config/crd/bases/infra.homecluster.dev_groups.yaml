@@ -175,7 +175,7 @@ spec:
                 - key: node.cilium.io/agent-not-ready
                   effect: NoExecute
               nodeTaints:
-                description: Taints added to every node of the pool when it is ready.
+                description: Taints kept on every node of the pool while its claim is ready.
                 type: array
                 items:
                   type: object

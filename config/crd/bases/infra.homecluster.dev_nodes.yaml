@@ -5228,7 +5228,7 @@ spec:
                 - rule: self.map(key, size(key) + size(self[key])).sum() <= 131072
                   message: 'the annotations exceed 128 KiB: shorten or remove some'
               nodeTaints:
-                description: Taints added to this machine's node, in addition to the pool's.
+                description: Taints kept on this machine's node, in addition to the pool's.
                 type: array
                 items:
                   type: object

@@ -13,6 +13,7 @@ from homelab_api import names, reserved_keys
 from homelab_api.core import CoreNode, Taint
 from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle.node.applied import metadata_changes
 from homelab_autoscaler.phase import (
@@ -55,6 +56,22 @@ def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None
     # A providerID is immutable. If the Node has the `uninitialized` taint, a cloud controller will set it.
     if not node.spec.provider_id and all(taint.key != names.TAINT_UNINITIALIZED for taint in node.spec.taints):
         patch["spec"] = {"providerID": provider_id}
+    return patch
+
+
+def drift_patch(node: CoreNode, slot: Node, group: Group | None, claim: NodeClaim | None) -> JsonObject:
+    """Return a patch that makes the Node's labels, annotations and taints match the specs.
+
+    A taint can evict pods, so taints are only restored while `claim` is ready. A readiness taint is never restored,
+    because it would make the Node unusable.
+    """
+    patch = _without_empty({"metadata": metadata_changes(node, slot, group)})
+    if group is None or claim is None or claim.phase is not ClaimPhase.READY or not claim.wants_machine:
+        return patch
+    readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
+    desired = (t for t in configured_metadata(slot, group).taints if (t.key, t.effect) not in readiness_taints)
+    if (taints := _merge_taints(node.spec.taints, desired)) != node.spec.taints:
+        patch["spec"] = {"taints": [taint.to_json() for taint in taints]}
     return patch
 
 

@@ -82,6 +82,37 @@ def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.requirement("NODEMETA-14")
+def test_taints_are_restored_only_while_the_claim_is_ready(cluster):
+    def taints():
+        return [taint.to_json() for taint in cluster.node().spec.taints if "/" not in taint.key]
+
+    gpu, mine, booting = ({"key": key, "value": "a", "effect": "NoSchedule"} for key in ("gpu", "mine", "booting"))
+    cluster.apply_group(nodeTaints=[gpu | {"value": "pool"}], nodeReadinessTaints=[booting])
+    claim = boot(cluster, nodeTaints=[gpu])
+    edit_slot(cluster, nodeTaints=[gpu, booting])
+    cluster.set_taints(mine)
+    cluster.run(1)
+    assert taints() == [mine, gpu]
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "work"})
+    cluster.delete_claim(claim)
+    cluster.run(1)
+    cluster.set_taints(mine)
+    cluster.run(1)
+    assert taints() == [mine]
+
+
+@pytest.mark.requirement("NODEMETA-14")
+def test_writes_slow_down_while_another_controller_reverts_a_label(cluster):
+    boot(cluster, **SPEC)
+    since = cluster.writes()[-1].revision
+    for _ in range(20):
+        edit_node(cluster, labels={"rack": "2"})
+        cluster.run(0.1)
+    assert len(operator_writes_to(cluster, CoreNode, "node-m", since)) <= 10
+    cluster.until("the label is restored", lambda: on_node(cluster) == APPLIED, within=40, step=10)
+
+
 def test_matching_node_is_not_written_again(cluster):
     boot(cluster, **SPEC)
     since = cluster.writes()[-1].revision

@@ -284,7 +284,7 @@ spec:
                     - effect
                   x-kubernetes-list-type: map
                 nodeTaints:
-                  description: 'Taints added to every node of the pool when it is ready.'
+                  description: 'Taints kept on every node of the pool while its claim is ready.'
                   items:
                     properties:
                       effect:
@@ -1366,7 +1366,7 @@ spec:
                       messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                       rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
                 nodeTaints:
-                  description: 'Taints added to this machine''s node, in addition to the pool''s.'
+                  description: 'Taints kept on this machine''s node, in addition to the pool''s.'
                   items:
                     properties:
                       effect:
