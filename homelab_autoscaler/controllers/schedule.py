@@ -175,9 +175,8 @@ class ScheduledMachineReconciler:
         schedule = machine.spec.schedule
         # Resolving may wait for a new watch, so observe the machine afterwards.
         is_resolvable = schedule.is_reference and not validate_reference(schedule)
-        resolution = self._resolver.resolve(machine, now) if is_resolvable else None
+        answer = spot_schedule_status(machine, self._resolver.resolve(machine, now), now) if is_resolvable else None
         observed = backend.observe(machine, now)
-        answer = None if resolution is None else spot_schedule_status(machine, observed, resolution, now)
         state = self._deps.schedule_states.get(machine.with_spot_schedule(answer), now)
         return build_schedule_snapshot(machine, state, observed, now, answer)
 

@@ -45,6 +45,8 @@ class ScheduleState:
         opens_at: When the next window opens, or None.
         valid_until: When this state may become outdated without a change to the object, or None for never. During an
             exception, this is no later than the time at which a window would have opened.
+        awaits_first_answer: The schedule provider has never answered. No window is open, but a machine that has
+            already been started stays, so that a mistyped reference does not remove it.
     """
 
     enabled: bool
@@ -57,6 +59,7 @@ class ScheduleState:
     change: WindowChange | None = None
     opens_at: datetime | None = None
     valid_until: datetime | None = None
+    awaits_first_answer: bool = False
 
     @property
     def is_open(self) -> bool:
@@ -105,7 +108,8 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
     next_opening = change
     if change is not None and not change.opens:
         next_opening = next_change(calendar, change.at, manual_override)
-    exception = active_exception(calendar, now)
+    exception, answer = active_exception(calendar, now), machine.status.spot_schedule
+    is_unanswered = spec.schedule.is_reference and answer is not None and answer.active is None
     expiry_times = (
         change.at if change is not None else None,
         manual_override.until if manual_override is not None else None,
@@ -120,6 +124,7 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
         change=change,
         opens_at=next_opening.at if next_opening is not None and next_opening.opens else None,
         valid_until=min((at for at in expiry_times if at is not None), default=None),
+        awaits_first_answer=is_unanswered and manual_override is None,
     )
 
 
@@ -171,7 +176,7 @@ class ScheduleStateCache:
         """Return the state of the ScheduledMachine's schedule at `now`."""
         # Do not use the resourceVersion, because status updates would then invalidate the entry.
         answer = machine.status.spot_schedule
-        is_active = None if answer is None else bool(answer.active)
+        is_active = "unread" if answer is None else answer.active
         version = f"{machine.metadata.generation}/{is_active}/{sorted(machine.metadata.annotations.items())}"
         with self._lock:
             cached = self._entries.get(machine.uid)

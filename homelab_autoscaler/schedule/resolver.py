@@ -13,16 +13,12 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, ClassVar, Final, cast
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.fivespot.v1beta1 import (
-    SCHEDULE_PROVIDER_GROUP,
-    MachineCondition,
-    MachineReason,
-    SpotScheduleStatus,
-)
+from homelab_api.fivespot.v1beta1 import SCHEDULE_PROVIDER_GROUP, MachineReason, SpotScheduleStatus
 from homelab_api.meta import JsonObject, KubeObject, abbreviate
 from homelab_api.spotschedules.v1alpha1 import is_outdated
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, Request
 from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery
+from homelab_autoscaler.schedule.parser import parse_override
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,7 +28,6 @@ if TYPE_CHECKING:
     from homelab_api.meta import ResourceInfo
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.runtime.cache import Cache, DynamicWatch
-    from homelab_autoscaler.schedule.backend.base import ObservedMachine
 
 RETRIED_REASONS: Final = frozenset({MachineReason.PROVIDER_CRD_NOT_INSTALLED, MachineReason.PROVIDER_UNREADABLE})
 """The problems whose end causes no watch event, so that the caller must try again."""
@@ -114,13 +109,14 @@ def _quote(value: object) -> str:
     return f'"{abbreviate(value)}"' if isinstance(value, str) else abbreviate(str(value))
 
 
-def spot_schedule_status(
-    machine: ScheduledMachine, observed: ObservedMachine, resolution: Resolution, now: datetime
-) -> SpotScheduleStatus:
+def spot_schedule_status(machine: ScheduledMachine, resolution: Resolution, now: datetime) -> SpotScheduleStatus:
     """Return the new `status.spotSchedule`. Without an answer, the last known one holds."""
-    previous = machine.status.spot_schedule or SpotScheduleStatus(active=_was_active(machine, observed) or None)
+    previous = machine.status.spot_schedule or SpotScheduleStatus()
     is_resolved = resolution.active is not None
     active = resolution.active if is_resolved else previous.active
+    override = parse_override(machine.metadata.annotations)
+    if active is None and (machine.status.shutdown_started_at or (override is not None and now < override.until)):
+        active = False  # The machine must not stay until the first answer, because its removal is already planned.
     return SpotScheduleStatus(
         resolved=is_resolved,
         active=active,
@@ -129,18 +125,6 @@ def spot_schedule_status(
         provider_generation=resolution.generation if is_resolved else previous.provider_generation,
         last_transition_time=previous.last_transition_time if active is previous.active else now.replace(microsecond=0),
     )
-
-
-def _was_active(machine: ScheduledMachine, observed: ObservedMachine) -> bool:
-    """Return whether the machine was in use or allowed when `spec.schedule` became a reference.
-
-    That state counts as the last known answer, so that a mistyped reference does not remove a running machine.
-    """
-    status = machine.status
-    if status.shutdown_started_at is not None or observed.terminating:
-        return False
-    was_open = any(entry.type == MachineCondition.SCHEDULED and entry.status == "True" for entry in status.conditions)
-    return observed.exists or was_open
 
 
 @dataclass(frozen=True, slots=True)

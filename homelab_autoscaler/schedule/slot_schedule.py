@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, Mode
-from homelab_api.v2alpha1 import Reason
+from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES
 from homelab_autoscaler.claim.transitions import end_reason
@@ -161,7 +161,9 @@ class CachedScheduleLookup:
         if schedule is None:
             return ""
         state = self._states.get(schedule, snapshot.now)
-        is_closed = not state.enabled or (state.calendar is not None and not state.in_window)
+        is_started = claim is not None and claim.phase in {ClaimPhase.BOOTING, ClaimPhase.READY}
+        may_stay = state.calendar is None or state.in_window or (state.awaits_first_answer and is_started)
+        is_closed = not (state.enabled and may_stay)
         is_exempt = claim is not None and ignores_schedule(claim)
         return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
 

@@ -42,7 +42,8 @@ class ScheduleInput:
         kill_switch: `spec.killSwitch` is true.
         unreadable: The schedule cannot be parsed, so it is unknown whether a window is open.
         enabled: Both `spec.enabled` and `spec.schedule.enabled` are true.
-        in_window: A window is open, taking exceptions and overrides into account.
+        in_window: A window is open, taking exceptions and overrides into account. Also true for a running machine whose
+            schedule provider has never answered.
         on_demand: An open window only allows others to claim the machine.
         skipped: The machine's claim was deliberately ended during the current window.
         reclaimed: The owner has reclaimed the machine.

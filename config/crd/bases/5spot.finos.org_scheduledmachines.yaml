@@ -692,8 +692,8 @@ spec:
                     description: Whether the schedule provider currently gives an answer.
                     type: boolean
                   active:
-                    description: The last known answer. It holds while `resolved` is false. Unset if there has never
-                      been an answer.
+                    description: The last known answer. It holds while `resolved` is false. Without one, unset or
+                      false.
                     type: boolean
                   reason:
                     description: Reason of the SpotScheduleResolved condition.
@@ -1526,8 +1526,8 @@ spec:
                     description: Whether the schedule provider currently gives an answer.
                     type: boolean
                   active:
-                    description: The last known answer. It holds while `resolved` is false. Unset if there has never
-                      been an answer.
+                    description: The last known answer. It holds while `resolved` is false. Without one, unset or
+                      false.
                     type: boolean
                   reason:
                     description: Reason of the SpotScheduleResolved condition.

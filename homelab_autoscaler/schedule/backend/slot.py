@@ -18,7 +18,6 @@ from homelab_api.fivespot.v1beta1 import (
     ClaimRef,
     MachineCondition,
     MachineReason,
-    Mode,
     ObjectRef,
     ReclaimStatus,
     ScheduledMachine,
@@ -160,7 +159,7 @@ class SlotBackend:
         If a user has returned the machine after a reclaim, also reset the count of automatic returns.
         """
         del observed, now
-        self._sync_scale_down_annotation(scheduled_machine, scheduled=scheduled_machine.spec.mode is Mode.ALWAYS)
+        self._sync_scale_down_annotation(scheduled_machine)
         return BackendResult(reclaim=with_return_count_reset(scheduled_machine))
 
     def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
@@ -230,7 +229,7 @@ class SlotBackend:
         """Remove the scale-down protection that the schedule added to the node."""
         del observed, now
         if self._slot_conflict(scheduled_machine) is None:
-            self._sync_scale_down_annotation(scheduled_machine, scheduled=False)
+            self._sync_scale_down_annotation(scheduled_machine)
         return BackendResult()
 
     def _read_slot(self, scheduled_machine: ScheduledMachine) -> SlotSnapshot | None:
@@ -252,16 +251,14 @@ class SlotBackend:
         )
         return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
 
-    def _sync_scale_down_annotation(self, scheduled_machine: ScheduledMachine, *, scheduled: bool) -> None:
-        """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again.
-
-        `scheduled` means that the schedule needs the machine on, regardless of who created the claim.
-        """
+    def _sync_scale_down_annotation(self, scheduled_machine: ScheduledMachine) -> None:
+        """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again."""
         snapshot = self._read_slot(scheduled_machine)
         if snapshot is None or snapshot.node is None:
             return
         if snapshot.owning_claim is None or snapshot.owning_claim.phase is not ClaimPhase.READY:
             return
+        scheduled = self._deps.schedules.requires_machine(snapshot.slot)
         protect = should_disable_scale_down(snapshot.owning_claim, scheduled=scheduled)
         with suppress(ConflictError, NotFoundError):
             self._deps.node_writer.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))

@@ -161,6 +161,35 @@ def test_mistyped_reference_keeps_a_running_machine_on(cluster, provider, before
 
 
 @pytest.mark.requirement("SCHEDULE-103")
+@pytest.mark.usefixtures("provider")
+def test_mistyped_reference_does_not_keep_a_machine_on_beyond_another_sources_claim(cluster):
+    assert cluster.increase_size()
+    wait_until_ready(cluster)
+    define(cluster)
+    cluster.run(30)
+    (claim,) = cluster.claims()
+    assert claim.wants_machine
+    assert not [key for key in cluster.node().metadata.annotations if "scale-down-disabled" in key]
+
+    cluster.client.delete(type(claim), claim.name, NAMESPACE)
+    wait_until_off(cluster)
+    change(cluster, nodeDrainTimeout="1m")  # A spec change would end a skip.
+    cluster.run(30)
+
+    assert cluster.commands() == ["on", "off"]
+    assert not cluster.increase_size()
+
+
+@pytest.mark.requirement("SCHEDULE-103")
+@pytest.mark.usefixtures("provider")
+def test_mistyped_reference_does_not_inherit_an_open_window(cluster):
+    define(cluster, ALWAYS_OPEN, mode="OnDemand")
+    change(cluster, schedule=TYPO, mode="Always")
+    cluster.run(30)
+    assert cluster.claims() == []
+
+
+@pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("schedule", [ALWAYS_CLOSED, {**ALWAYS_OPEN, "enabled": False}])
 @pytest.mark.usefixtures("provider")
 def test_mistyped_reference_keeps_a_machine_off(cluster, schedule):

@@ -385,7 +385,7 @@ class SpotScheduleStatus(KubeModel):
     resolved: bool = False
     """Whether the schedule provider currently gives an answer."""
     active: bool | None = None
-    """The last known answer. It holds while `resolved` is false. Unset if there has never been an answer."""
+    """The last known answer. It holds while `resolved` is false. Without one, unset or false."""
     reason: ShortString = ""
     """Reason of the SpotScheduleResolved condition."""
     message: Annotated[str, Bounds(max_length=32768)] = ""

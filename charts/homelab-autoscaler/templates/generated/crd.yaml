@@ -7382,7 +7382,7 @@ spec:
                   description: 'The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.'
                   properties:
                     active:
-                      description: 'The last known answer. It holds while `resolved` is false. Unset if there has never been an answer.'
+                      description: 'The last known answer. It holds while `resolved` is false. Without one, unset or false.'
                       type: boolean
                     lastTransitionTime:
                       description: 'When `active` last changed.'
@@ -8181,7 +8181,7 @@ spec:
                   description: 'The last known answer of the schedule provider. Only set if `spec.schedule` is a reference.'
                   properties:
                     active:
-                      description: 'The last known answer. It holds while `resolved` is false. Unset if there has never been an answer.'
+                      description: 'The last known answer. It holds while `resolved` is false. Without one, unset or false.'
                       type: boolean
                     lastTransitionTime:
                       description: 'When `active` last changed.'
