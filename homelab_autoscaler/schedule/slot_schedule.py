@@ -161,9 +161,8 @@ class CachedScheduleLookup:
         if schedule is None:
             return ""
         state = self._states.get(schedule, snapshot.now)
-        is_started = claim is not None and claim.phase in {ClaimPhase.BOOTING, ClaimPhase.READY}
-        may_stay = state.calendar is None or state.in_window or (state.awaits_first_answer and is_started)
-        is_closed = not (state.enabled and may_stay)
+        is_held = state.awaits_first_answer and claim is not None and is_started(claim)
+        is_closed = not state.enabled or (state.calendar is not None and not state.in_window and not is_held)
         is_exempt = claim is not None and ignores_schedule(claim)
         return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
 
@@ -186,6 +185,11 @@ def has_lost_schedule(claim: NodeClaim, schedules: Iterable[ScheduledMachine]) -
     """Return whether the claim was created for a ScheduledMachine that is not among its slot's `schedules`."""
     is_scheduled = claim.spec.request.call is SCHEDULE.call and ANNOTATION_MACHINE_UID in claim.metadata.annotations
     return is_scheduled and not any(was_created_for(claim, schedule) for schedule in schedules)
+
+
+def is_started(claim: NodeClaim) -> bool:
+    """Return whether the claim still wants its machine, which is booting or running."""
+    return claim.wants_machine and claim.phase is not ClaimPhase.PENDING
 
 
 def ignores_schedule(claim: NodeClaim) -> bool:

@@ -109,8 +109,6 @@ def build_schedule_snapshot(
 ) -> ScheduleSnapshot:
     """Build the snapshot and select the matching rule."""
     skip_deadline = _skip_deadline(machine, schedule, observed, now)
-    # Parts without a Machine do not count, because maintaining them would create it.
-    is_running = (observed.refs.claim or observed.requested_at) is not None and not observed.terminating
     rule = match_schedule_rule(
         ScheduleInput(
             reclaim_requested=observed.reclaim_request is not None,
@@ -118,7 +116,7 @@ def build_schedule_snapshot(
             kill_switch=schedule.kill_switch,
             unreadable=schedule.calendar is None,
             enabled=schedule.enabled,
-            in_window=schedule.in_window or (schedule.awaits_first_answer and is_running),
+            in_window=schedule.in_window or (schedule.awaits_first_answer and observed.is_started),
             on_demand=machine.spec.slot_ref is not None and machine.spec.mode is Mode.ON_DEMAND,
             skipped=skip_deadline is not None,
             reclaimed=observed.reclaimed,

@@ -190,7 +190,9 @@ def _scheduled_while_disabled(snapshot: ScheduleSnapshot) -> Condition:
 
 def _scheduled_outside_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Condition:
     schedule = snapshot.schedule
-    text = _provider_text(snapshot, "opens when {} is active") or "no upcoming window"
+    is_held = snapshot.rule.action is ScheduleAction.MAINTAIN
+    template = "the machine stays until {} answers" if is_held else "opens when {} is active"
+    text = _provider_text(snapshot, template) or "no upcoming window"
     if schedule.opens_at is not None:
         text = f"opens {format_window_time(schedule.opens_at, zone)}"
     if schedule.exception is None:

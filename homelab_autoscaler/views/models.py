@@ -110,7 +110,7 @@ class ScheduleReport(JsonView):
     changes_at: datetime | None
     """When the window closes if it is open, or opens if it is closed."""
     schedule_provider: str | None
-    """The kind and name of the schedule provider. Null for an inline schedule."""
+    """The kind and name of the schedule provider that decides now. Null for an inline or disabled schedule."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -119,15 +119,16 @@ def claim_report(claim: NodeClaim, machine: MachineObjects) -> ClaimReport:
 
 def schedule_report(schedule: ScheduledMachine, schedule_cache: ScheduleStateCache, now: datetime) -> ScheduleReport:
     """Build the report for a ScheduledMachine. The window is computed for `now`, the rest comes from its status."""
+    state = schedule_cache.get(schedule, now)
     return ScheduleReport(
         namespace=schedule.namespace,
         name=schedule.name,
         slot=schedule.spec.slot_ref.name if schedule.spec.slot_ref else None,
         phase=schedule.status.phase,
         message=schedule.status.message,
-        open=schedule_cache.get(schedule, now).is_open,
+        open=state.is_open,
         changes_at=SlotSchedules(schedule_cache).next_change_at([schedule], now),
-        schedule_provider=schedule.spec.schedule.provider_label or None,
+        schedule_provider=(schedule.spec.schedule.provider_label or None) if state.in_effect else None,
     )
 
 

@@ -177,3 +177,19 @@ def test_extreme_timestamps_in_one_slot_do_not_break_any_page(homelab, at):
         with serve_web_ui(homelab.plane.kubeconfig) as origin:
             for path in ("", f"dashboard/machines/homelab/{slot}", "api/v1/pool", f"api/v1/machines/homelab/{slot}"):
                 assert slot in str(read_url(f"{origin}/{path}"))
+
+
+def test_schedule_follows_its_provider_only_while_it_is_enabled(homelab):
+    version = "5spot.finos.org/v1beta1"
+    for name, enabled in (("on", True), ("off", False)):
+        reference = {"apiVersion": "spotschedules.5spot.finos.org/v1", "kind": "Switch", "name": name}
+        spec = {"slotRef": {"name": "nowhere"}, "schedule": reference, "enabled": enabled}
+        status = {"spotSchedule": {"resolved": True, "active": True}}
+        homelab.put("ScheduledMachine", name, status, version=version, spec=spec)
+    try:
+        with serve_web_ui(homelab.plane.kubeconfig) as origin, open_url(origin) as response:
+            page = response.read().decode()
+    finally:
+        for name in ("on", "off"):
+            homelab.remove("ScheduledMachine", name, version)
+    assert re.findall(r"(\w+), follows Switch &#34;(\w+)", page) == [("open", "on")]

@@ -124,7 +124,7 @@ class PrometheusSpotScheduleSpec(Spec):
     interval: Annotated[Duration, min_duration("1s"), max_duration("24h")] = timedelta(minutes=1)
     """Time between two queries."""
     max_age: Annotated[Duration, min_duration("1s"), max_duration("168h")] = timedelta(minutes=5)
-    """Older data is stale, which makes the schedule provider not ready."""
+    """Older data makes the schedule provider not ready. Unless `query` is a plain selector, set `timestampQuery`."""
     timestamp_query: Annotated[str, Bounds(max_length=4096)] = ""
     """PromQL query that returns when the data was measured, in Unix seconds. Defaults to `timestamp(<query>)`."""
     enabled: bool = True

@@ -134,7 +134,8 @@ spec:
                   messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
                 default: 1m0s
               maxAge:
-                description: Older data is stale, which makes the schedule provider not ready.
+                description: Older data makes the schedule provider not ready. Unless `query` is a plain selector,
+                  set `timestampQuery`.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:

@@ -92,6 +92,7 @@ class ObservedMachine:
 
     Attributes:
         exists: The machine's claim or at least one of its Cluster API objects exists.
+        is_started: The machine is booting or running, and is not being removed.
         terminating: The machine is being removed.
         may_run_pods: The machine has a node that may run pods. Otherwise it is removed without a grace period.
             It becomes False during the grace period when the node is empty.
@@ -108,6 +109,7 @@ class ObservedMachine:
     """
 
     exists: bool = False
+    is_started: bool = False
     terminating: bool = False
     may_run_pods: bool = False
     in_intended_state: bool = False

@@ -50,6 +50,7 @@ from homelab_autoscaler.schedule.backend.base import (
 )
 from homelab_autoscaler.schedule.slot_schedule import (
     ignores_schedule,
+    is_started,
     released_at,
     schedule_request,
     was_created_for,
@@ -121,6 +122,7 @@ class SlotBackend:
         is_closing = scheduled_machine.status.shutdown_started_at is not None and snapshot.freeze is None
         return ObservedMachine(
             exists=True,
+            is_started=is_started(owning_claim),
             terminating=not requested,
             may_run_pods=is_ready and not (is_closing and self._deps.evictor.is_empty(snapshot.node_name)),
             in_intended_state=requested and is_in_intended_state(snapshot),

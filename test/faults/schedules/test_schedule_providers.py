@@ -169,6 +169,7 @@ def test_mistyped_reference_does_not_keep_a_machine_on_beyond_another_sources_cl
     cluster.run(30)
     (claim,) = cluster.claims()
     assert claim.wants_machine
+    assert condition(cluster, "Scheduled").message.startswith('the machine stays until TideSchedule "harbor" answers')
     assert not [key for key in cluster.node().metadata.annotations if "scale-down-disabled" in key]
 
     cluster.client.delete(type(claim), claim.name, NAMESPACE)
@@ -187,6 +188,10 @@ def test_mistyped_reference_does_not_inherit_an_open_window(cluster):
     change(cluster, schedule=TYPO, mode="Always")
     cluster.run(30)
     assert cluster.claims() == []
+
+    cluster.create_manual_claim("m")  # The webhook would reject it.
+    cluster.run(30)
+    assert (cluster.commands(), [claim for claim in cluster.claims() if claim.active]) == ([], [])
 
 
 @pytest.mark.requirement("SCHEDULE-103")

@@ -6454,7 +6454,7 @@ spec:
                       rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                 maxAge:
                   default: '5m0s'
-                  description: 'Older data is stale, which makes the schedule provider not ready.'
+                  description: 'Older data makes the schedule provider not ready. Unless `query` is a plain selector, set `timestampQuery`.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:

@@ -120,6 +120,7 @@ class CapiBackend:
         is_empty = is_closing and objects.node is not None and location.cluster.evictor.is_empty(objects.node.name)
         return ObservedCapiMachine(
             exists=bool(objects.owned),
+            is_started=capi_machine is not None and not capi_machine.deleting,
             terminating=_is_terminating(scheduled_machine, objects),
             may_run_pods=has_node and not is_empty,
             reclaimed=needs_explicit_return(scheduled_machine),
