@@ -52,9 +52,8 @@ class NodeMemoryReconciler:
         node = slot_node(snapshot)
         is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
         # During a startup, the readiness gate adds the labels.
-        if not is_starting and mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node):
-            return Result()
-        if deps.protection_reason(snapshot):
+        was_marked = not is_starting and mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node)
+        if was_marked or deps.protection_reason(snapshot):
             return Result()
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)
