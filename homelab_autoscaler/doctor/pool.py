@@ -10,7 +10,6 @@ from homelab_api.conditions import Severity, sanitize_message
 from homelab_api.fivespot.v1beta1 import MachineCondition
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, PowerState, SlotCondition
-from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE, StorageReason
 from homelab_autoscaler.phase import observed_power
@@ -144,10 +143,11 @@ def _can_run_jobs(node: CoreNode) -> bool:
 def check_boot_times(state: DoctorState) -> Iterator[Finding]:
     """Check for boots that took more than half of their timeout. A slower boot could fail."""
     check = DoctorCheck.BOOT_TIME
+    # A claim without a Job did not boot its machine. `requestedAt` is not used, because it can be any time.
     boots = [
-        (claim, (claim.status.ready_at - claim.spec.requested_at).total_seconds())
+        (claim, (claim.status.ready_at - claim.metadata.creation_timestamp).total_seconds())
         for claim in state.claims
-        if claim.spec.requested_at and claim.status.ready_at and not source_of(claim).machine_already_running
+        if claim.metadata.creation_timestamp and claim.status.ready_at and claim.status.job_name
     ]
     problems = []
     for claim, seconds in boots:

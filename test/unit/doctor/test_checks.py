@@ -123,7 +123,7 @@ def healthy(bundle):
         },
         enforced_policies=frozenset(policy.name for policy in ALL_POLICIES),
         policy_errors={"pool": ForbiddenError("policy homelab-autoscaler-slot-annotations denied it", status=403)},
-        claims=(NodeClaim.from_json(CLAIM | {"status": {"readyAt": timestamp(-450)}}),),
+        claims=(NodeClaim.from_json(CLAIM | {"status": {"readyAt": timestamp(-450), "jobName": "c-startup"}}),),
         probes=[(slot("one", "w1"), ProbeResult(ProbeOutcome.PASSED, "logged in"))],
         webhook=webhook(bundle),
         leader_leases=[lease("homelab-autoscaler", -5)],
@@ -199,13 +199,13 @@ def outdated_crd(crd):
 SLOTS = "nodes.infra.homecluster.dev"
 READY_TAINT = {"key": "example.com/agent", "effect": "NoSchedule"}
 CLAIM = {
-    "metadata": {"name": "c", "namespace": "pool"},
+    "metadata": {"name": "c", "namespace": "pool", "creationTimestamp": timestamp(-500)},
     "spec": {
         "slotRef": {"name": "one"},
         "request": {"call": "Manual", "group": "rack"},
-        "requestedAt": timestamp(-500),
+        "requestedAt": timestamp(-90000),
     },
-    "status": {"readyAt": timestamp(-10)},
+    "status": {"readyAt": timestamp(-10), "jobName": "c-startup"},
 }
 
 PASS, WARN, FAIL, SKIP = CheckOutcome
@@ -271,6 +271,10 @@ CASES = {
     "slow boot": (
         lambda _: {"claims": (NodeClaim.from_json(CLAIM),)},
         (DoctorCheck.BOOT_TIME, WARN, "490s of the 730s"),
+    ),
+    "adopted machine": (
+        lambda _: {"claims": (NodeClaim.from_json(CLAIM | {"status": {"readyAt": timestamp(-10)}}),)},
+        (DoctorCheck.BOOT_TIME, SKIP, "No recent boot"),
     ),
     "probe failed": (
         lambda _: probed(ProbeOutcome.FAILED, "wrong password"),
