@@ -65,6 +65,11 @@ class ClaimValidator:
         if not causes:
             causes += self._validate_schedule(claim)
         warnings = [] if claim.spec.deadline_at else [NO_DEADLINE_WARNING]
+        if claim.spec.deadline_at and claim.spec.deadline_at <= self._now():
+            warnings.append(
+                f'spec.deadlineAt "{format_time(claim.spec.deadline_at)}" has passed, so this claim fails without '
+                "powering the machine on. Create the claim again with a later time, or without the field"
+            )
         if source_of(claim) is AUTOSCALER and claim.spec.requested_by != AUTOSCALER.requested_by:
             warnings.append(SCALE_DOWN_WARNING)
         if causes:

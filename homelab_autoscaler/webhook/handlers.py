@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
@@ -27,6 +28,7 @@ from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, index_by_device
+from homelab_autoscaler.slot.takeover import MOVE_HINT
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator, validate_time_based_schedule
@@ -214,10 +216,13 @@ class _ConfirmingHandler:
             NotReadyError: The caches have not synced yet.
         """
         if self._namespace is not None and request.namespace != self._namespace:
+            fix = (
+                f'Use namespace "{self._namespace}", or set the Helm value allNamespaces.enabled=true (Kustomize '
+                "component all-namespaces)"
+            )
             return allow(
                 f'the operator manages only namespace "{self._namespace}" and ignores objects in '
-                f'"{request.namespace}". Use namespace "{self._namespace}", or set the Helm value '
-                "allNamespaces.enabled=true (Kustomize component all-namespaces)"
+                f'"{request.namespace}". {MOVE_HINT if request.namespace == names.DEFAULT_NAMESPACE else fix}'
             )
         unsynced = self._cache.unsynced()
         if unsynced:

@@ -109,6 +109,12 @@ def test_claim_without_deadline_is_allowed_with_warning(make):
     assert not claim_admission(make)(review(with_deadline)).warnings
 
 
+def test_claim_with_a_past_deadline_is_allowed_with_warning(make):
+    decision = claim_admission(make)(review(make.claim(call="Manual", spec={"deadlineAt": "2020-01-01T00:00:00Z"})))
+    assert decision.allowed
+    assert '"2020-01-01T00:00:00Z" has passed' in decision.warnings[0]
+
+
 @pytest.mark.parametrize(("seconds_ahead", "allowed"), [(-60, False), (0, False), (60, True)])
 def test_already_expired_claim_is_denied_with_current_time(make, seconds_ahead, allowed):
     until = format_time(make.at(seconds_ahead))
