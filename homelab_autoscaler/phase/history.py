@@ -96,6 +96,8 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
         "recentTransitions": [transition.to_json() for transition in transitions[-limits.max_transitions :]],
     }
     activations = [activated_at for activated_at in status.recent_activations if activated_at > cutoff]
+    if status.phase is None:
+        fields["activationsLast24H"] = len(activations)  # Even if it is zero, so that the column is not empty.
     returned_while_off = status.phase is SlotPhase.RECLAIMED and status.power_state is PowerState.OFF
     if phase in _PHASES_AFTER_BOOT and (status.phase in _PHASES_BEFORE_BOOT or returned_while_off):
         activations.append(at)

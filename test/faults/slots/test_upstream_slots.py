@@ -6,6 +6,7 @@ from virtual.cluster import NAMESPACE
 from virtual.queries import is_off_and_idle
 
 from homelab_api import names
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
 
@@ -29,6 +30,7 @@ def set_long_label(cluster, pool):
 
 def test_autoscaler_boots_slot_that_has_only_the_short_label(cluster):
     add_upstream_machine(cluster)
+    assert cluster.raw(names.GROUP, "nodes", "m")["status"]["activationsLast24H"] == 0
     assert cluster.increase_size()
     (claim,) = cluster.claims()
     assert (claim.metadata.labels["group"], claim.metadata.labels[names.LABEL_GROUP]) == ("pool", "pool")
@@ -63,6 +65,15 @@ def test_status_reports_health_and_last_startup_and_shutdown(cluster):
     assert (stopped.health, stopped.last_startup_time) == ("offline", started.last_startup_time)
     assert stopped.last_shutdown_time == stopped.display_status_since
     assert (stopped.last_claim.scaled_down_at, stopped.last_claim.shutdown_attempts) == (deleted_at, 1)
+
+
+def test_stored_scale_down_time_does_not_skip_a_window(cluster):
+    add_upstream_machine(cluster)
+    cluster.advance_to("09:06")
+    ended = {"phase": "completed", "reason": "NodeDeleted", "scaledDownAt": format_time(cluster.time.now())}
+    cluster.client.patch_status(cluster.slot(), {"lastClaim": homelab.slot_status()["lastClaim"] | ended})
+    cluster.apply_schedule()
+    cluster.until("powered on", lambda: cluster.commands() == ["on"], within=60)
 
 
 def test_different_group_labels_block_only_the_startup_of_that_slot(cluster):
