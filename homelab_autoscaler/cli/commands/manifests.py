@@ -231,8 +231,8 @@ def migrate(
     others = list(_convert((entry for entry in documents if not is_pool_object(entry[1])), namespace, mounted))
     if not pool_objects and not others:
         raise UsageError("the input has no Group, Node or NodeClaim, so there is nothing to convert")
-    # The validating webhook rejects a claim whose slot does not exist yet.
-    pool_objects.sort(key=lambda body: body["kind"] == "NodeClaim")
+    # The validating webhook warns about a slot without its Group, and rejects a claim without its slot.
+    pool_objects.sort(key=lambda body: ("Group", "Node", "NodeClaim").index(body["kind"]))
     typer.echo(as_yaml([*others, *pool_objects]), nl=False)
 
 

@@ -35,10 +35,10 @@ def names_of(bodies):
 def test_file_moves_to_the_pool_namespace_with_claims_last_and_no_secret_in_the_notes(flags, namespace):
     secret = core("Secret", "spare", stringData={"password": "hunter2"})
     bodies, notes = migrate(*map(placed, (homelab.claim(), homelab.slot(), homelab.group(), secret)), flags=flags)
-    assert names_of(bodies) == ["spare", "m", "pool", "m-manual"]
+    assert names_of(bodies) == ["spare", "pool", "m", "m-manual"]
     assert {body["metadata"]["namespace"] for body in bodies} == {namespace}
     assert bodies[0]["stringData"] == secret["stringData"]
-    assert [body["spec"] for body in bodies[1:3]] == [homelab.slot()["spec"], homelab.group()["spec"]]
+    assert [body["spec"] for body in bodies[1:3]] == [homelab.group()["spec"], homelab.slot()["spec"]]
     assert "hunter2" not in notes
     assert migrate(*bodies)[0] == bodies
 

@@ -93,7 +93,7 @@ def test_migrate_prints_manifests_to_stdout_and_notes_to_stderr(tmp_path):
     (tmp_path / "old.yaml").write_text(V1ALPHA1_MANIFESTS)
     result = CliRunner().invoke(app, ["migrate", str(tmp_path / "old.yaml")])
     assert result.exit_code == 0, result.output
-    _, node, group = yaml.safe_load_all(result.stdout)
+    _, group, node = yaml.safe_load_all(result.stdout)
     assert (node["kind"], node["apiVersion"]) == ("Node", "infra.homecluster.dev/v2alpha1")
     assert (group["kind"], group["spec"]) == ("Group", {"maxSize": 3, "adoptRunningMachines": True})
     assert "Node pc-1: spec.powerState was removed, although it requested the machine" in result.stderr
@@ -110,7 +110,7 @@ def test_migrate_keeps_a_value_that_kubectl_reads_as_a_string(value):
 
 def test_migrate_reads_standard_input():
     result = CliRunner().invoke(app, ["migrate"], input=V1ALPHA1_MANIFESTS)
-    assert [body["metadata"]["name"] for body in yaml.safe_load_all(result.stdout)] == ["other", "pc-1", "rack"]
+    assert [body["metadata"]["name"] for body in yaml.safe_load_all(result.stdout)] == ["other", "rack", "pc-1"]
 
 
 @pytest.mark.parametrize(
