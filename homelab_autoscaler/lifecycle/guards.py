@@ -36,7 +36,7 @@ from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, n
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.slot.power_on_record import PowerOnState
-from homelab_autoscaler.slot.takeover import TAKEOVER
+from homelab_autoscaler.slot.takeover import TAKEOVER, is_inherited_node
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -249,16 +249,20 @@ def kept_on(inputs: GuardInput) -> Blocked | None:
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:
-    """A running machine whose slot was never used gets a claim instead of a shutdown, if its pool adopts machines."""
+    """A running machine whose slot was never used is claimed if its pool adopts machines or it is taken over."""
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
     if (
         not _is_new_slot(snapshot)
         or protected_node(inputs)
         or inputs.operator.schedule_objection(snapshot, None)  # The schedule would release the claim at once.
-        or not (snapshot.group and snapshot.group.spec.adopt_running_machines)
+        or snapshot.group is None
     ):
         return None
-    return Blocked.without_condition(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
+    if snapshot.group.spec.adopt_running_machines:
+        return Blocked.without_condition(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
+    if is_inherited_node(snapshot.node, slot):
+        return Blocked.without_condition(ADOPTING, "the previous operator has powered the machine on", Effect.DELAY)
+    return None
 
 
 def never_used(inputs: GuardInput) -> Blocked | None:

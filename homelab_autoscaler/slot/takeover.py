@@ -13,6 +13,7 @@ from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.slot.freeze import FreezeCause
 
 if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node, NodeClaim
 
 TAKEOVER: Final = "Takeover"
@@ -38,6 +39,11 @@ def is_inherited_slot(slot: Node) -> bool:
     is_owned_by_group = any(owner.kind == Group.resource.kind for owner in slot.metadata.owner_references)
     has_status = status.phase is not None or status.power_state is not None
     return has_status or is_owned_by_group or names.ANNOTATION_MIGRATED in slot.metadata.annotations
+
+
+def is_inherited_node(node: CoreNode | None, slot: Node) -> bool:
+    """Return whether the previous controller has managed the Node. A slot that a user moved manually has no traces."""
+    return node is not None and node.spec.provider_id == f"{names.PROVIDER_ID_SCHEME}{slot.name}"
 
 
 def is_inherited_claim(claim: NodeClaim) -> bool:

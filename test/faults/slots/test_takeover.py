@@ -284,3 +284,13 @@ def test_objects_from_manifests_migrate_are_taken_over_when_applied_one_by_one(c
     take_over(cluster)
     assert [claim.phase for claim in cluster.claims()] == (["ready"] if state in ON else [])
     assert inherited is None or cluster.claims()[0].name == inherited.name
+
+
+def test_running_machine_is_adopted_if_its_slot_was_moved_without_migrate(cluster):
+    cluster.add_machine(on=True)
+    cluster.run(90)
+    PreviousController(cluster.client, NAMESPACE, "m").mark_node()
+    cluster.start()
+    cluster.run(120)
+    assert [(claim.spec.request.call, claim.phase) for claim in cluster.claims()] == [(Call.ADOPT, "ready")]
+    assert cluster.commands() == []
