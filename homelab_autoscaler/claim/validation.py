@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def invalid_claim_fields(claim: NodeClaim) -> Iterator[tuple[str, str]]:
-    """Yield the path and a message for each field because of which the claim must not power its machine on.
+    """Yield the path and a message for each invalid field. A claim with such a field must not power its machine on.
 
     `slotRef.uid` is not compared, because a restore from a backup gives the slot a new UID.
     """

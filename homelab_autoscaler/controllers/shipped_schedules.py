@@ -1,7 +1,8 @@
 """The controllers of the schedule providers TimeBasedSpotSchedule and PrometheusSpotSchedule.
 
-Each reconcile makes at most one write, to the object's own status, so a crash leaves nothing unfinished. They also run
-in a dry run, which could otherwise not report what a ScheduledMachine would do. See docs/guides/schedule-providers.md.
+Each reconcile makes at most one write, to the object's own status, so a crash leaves nothing unfinished.
+The controllers also write in a dry run, because the operator needs the status to report what a ScheduledMachine
+would do. See docs/guides/schedule-providers.md.
 """
 
 from __future__ import annotations
@@ -38,8 +39,8 @@ _WARNING_DEDUPE_SECONDS: Final = 86400.0
 _TAKEOVER_RETRY: Final = timedelta(minutes=1)
 """A status that another controller keeps overwriting is written at most this often."""
 _TAKEOVER_WAIT: Final = timedelta(seconds=10)
-"""A running 5-Spot provider replaces a foreign status within this time."""
-_TAKEOVER: Final = Answer(
+"""If 5-Spot's provider is still running, it overwrites the operator's status within this time."""
+_TAKEOVER_ANSWER: Final = Answer(
     None, ScheduleProviderReason.ANOTHER_CONTROLLER, "checking that the controller that wrote this status has stopped"
 )
 _MIN_INTERVAL: Final = timedelta(seconds=1)
@@ -70,7 +71,7 @@ class _ShippedReconciler(ABC, Generic[S]):
         requeue_at = self._update(schedule, self._deps.clock.now())
         if requeue_at is None:
             return Result()
-        # The write takes time, so the moment may have passed. A delay of zero would mean no requeue.
+        # The write takes time, so `requeue_at` may have passed. A delay of zero would mean no requeue.
         return Result(requeue_after=max(0.001, (requeue_at - self._deps.clock.now()).total_seconds()))
 
     def _is_responsible_for(self, schedule: S) -> bool:
@@ -113,36 +114,36 @@ class TimeBasedReconciler(_ShippedReconciler[TimeBasedSpotSchedule]):
     def __init__(self, deps: ControllerDependencies, five_spot: ControllerDetector) -> None:
         super().__init__(deps, five_spot)
         self._takeovers: dict[str, datetime] = {}
-        """When a foreign status was recently replaced, by UID. This controller has only one worker."""
+        """When the operator last replaced 5-Spot's status, by UID. It needs no lock, because there is one worker."""
 
     def _update(self, schedule: TimeBasedSpotSchedule, now: datetime) -> datetime | None:
         self._takeovers = {uid: at for uid, at in self._takeovers.items() if at <= now < at + _TAKEOVER_RETRY}
         ready = ready_condition(schedule)
-        is_foreign = ready is not None and ready.observed_generation is None
-        if is_foreign and schedule.uid in self._takeovers:
+        is_from_five_spot = ready is not None and ready.observed_generation is None
+        if is_from_five_spot and schedule.uid in self._takeovers:
             message = "another controller overwrites the status. Stop 5-Spot's Deployment spot-schedule-time-based"
             self._warn(schedule, ScheduleProviderReason.ANOTHER_CONTROLLER, message)
             return self._takeovers[schedule.uid] + _TAKEOVER_RETRY
-        takeover_at = ready.last_transition_time if ready and ready.reason == _TAKEOVER.reason else None
+        takeover_at = ready.last_transition_time if ready and ready.reason == _TAKEOVER_ANSWER.reason else None
         if takeover_at is not None and takeover_at <= now < takeover_at + _TAKEOVER_WAIT:
             return takeover_at + _TAKEOVER_WAIT
         answer, change_at = evaluate_windows(schedule.spec, now)
         if (
-            is_foreign
+            is_from_five_spot
             and answer.active != schedule.status.active
             and (schedule.spec.windows or schedule.spec.exceptions)
         ):
             # 5-Spot ignores these fields. If it still runs, each write of `active` would power machines on and off.
-            answer, change_at = _TAKEOVER, None
+            answer, change_at = _TAKEOVER_ANSWER, None
         patch = status_patch(schedule, answer, now) | {"nextTransitionTime": change_at and format_time(change_at)}
         self._write(schedule, answer, patch)
-        if is_foreign:
+        if is_from_five_spot:
             self._takeovers[schedule.uid] = now
         return change_at or now + SEARCH_HORIZON
 
 
 class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
-    """Reconciles the PrometheusSpotSchedules of one server, or with None, those whose server is not configured."""
+    """Reconciles the PrometheusSpotSchedules of one server. If `server` is None, it handles all unknown servers."""
 
     kind = PrometheusSpotSchedule
 
@@ -158,14 +159,14 @@ class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
     def _update(self, schedule: PrometheusSpotSchedule, now: datetime) -> datetime | None:
         spec, status = schedule.spec, schedule.status
         interval = max(spec.interval, _MIN_INTERVAL)
-        value = self._read(schedule)
+        value = self._read_value(schedule)
         now = self._deps.clock.now()  # The query may have been slow.
         if isinstance(value, Answer):
             self._write(schedule, value, status_patch(schedule, value, now) | {"value": None, "validUntil": None})
             return now + interval if spec.enabled and self._server is not None else None
         answer, held_until = evaluate_value(spec, status, value, now)
         patch = status_patch(schedule, answer, now)
-        # A status that only has a new value is not written until it would expire before the next poll.
+        # If only the value has changed, skip the write, unless the stored status would expire before the next poll.
         next_poll_end = now + interval + _REFRESH_MARGIN
         valid_until = next_poll_end + max(_MIN_REFRESH, _POLLS_PER_REFRESH * interval)
         stays_valid = status.valid_until is not None and next_poll_end < status.valid_until <= valid_until
@@ -174,7 +175,7 @@ class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
             self._write(schedule, answer, patch)
         return min(now + interval, held_until or valid_until)
 
-    def _read(self, schedule: PrometheusSpotSchedule) -> float | Answer:
+    def _read_value(self, schedule: PrometheusSpotSchedule) -> float | Answer:
         """Return the value of the query, or the answer if it does not depend on a value."""
         spec = schedule.spec
         if not spec.enabled:

@@ -1,7 +1,7 @@
 """Gives the reconciles of Cluster API machines their own workers, because they may wait for a workload cluster.
 
 The schedule controller still receives all watch events, and forwards the requests for these machines. A slow cluster
-therefore never delays a slot. It occupies at most one of the other workers.
+therefore never delays a slot. Each cluster occupies at most one of the Cluster API workers.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def new_workload_clusters(manager: Manager, deps: ControllerDependencies) -> Wor
     return clusters
 
 
-class _OnePerCluster:
+class _PerClusterLimiter:
     """Runs at most one reconcile at a time for each kubeconfig Secret."""
 
     def __init__(self, deps: ControllerDependencies, clusters: WorkloadClusters, inner: Reconciler) -> None:
@@ -78,7 +78,7 @@ class ClusterApiForwarder:
             ControllerBuilder(manager, "cluster-api-schedule")
             .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
             .with_options(workers=max(_MIN_WORKERS, deps.options.workers))
-            .complete(_OnePerCluster(deps, clusters, inner))
+            .complete(_PerClusterLimiter(deps, clusters, inner))
         )
         clusters.enqueue = self._controller.enqueue
 

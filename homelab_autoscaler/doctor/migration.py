@@ -22,7 +22,7 @@ _FIVE_SPOT_POLICY: Final = "scheduledmachine-validation"
 
 
 def check_migration(state: DoctorState) -> Iterator[Finding]:
-    """Report each unfinished step. A cluster without one gets no finding, because most never ran that project."""
+    """Report each unfinished step of a migration from homecluster-dev/homelab-autoscaler. Yield nothing otherwise."""
     if state.previous_controller:
         yield _CHECK.failed(
             f"No machine is powered on or off, because {sanitize_message(state.previous_controller)}.",

@@ -38,7 +38,7 @@ _SLEEP_COMMAND: Final = re.compile(r"\bsleep +(\d{1,9})(m?)\b")
 
 
 def script_notes(pod: JsonObject) -> Iterator[str]:
-    """Yield a note for each difference from that project that affects the pod's script.
+    """Yield a note for each way in which the pod's script runs differently under this operator.
 
     This is a keyword search in the command, the arguments and the image name. Scripts inside the image are not
     inspected.

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache import Cache, DynamicWatch
 
 RETRIED_REASONS: Final = frozenset({MachineReason.PROVIDER_CRD_NOT_INSTALLED, MachineReason.PROVIDER_UNREADABLE})
-"""The problems whose end causes no watch event, so that the caller must try again."""
+"""The reasons for which the caller must retry, because no watch event occurs when the problem is fixed."""
 _SYNC_SECONDS: Final = 5.0
 """How long reconciles wait for a new watch, so that they do not act on a stored answer that is about to change."""
 _MAX_QUOTED_LENGTH: Final = 256
@@ -110,7 +110,7 @@ def _quote(value: object) -> str:
 
 
 def spot_schedule_status(machine: ScheduledMachine, resolution: Resolution, now: datetime) -> SpotScheduleStatus:
-    """Return the new `status.spotSchedule`. Without an answer, the last known one holds."""
+    """Return the new `status.spotSchedule`. If there is no answer, keep the last known one."""
     previous = machine.status.spot_schedule or SpotScheduleStatus()
     is_resolved = resolution.active is not None
     active = resolution.active if is_resolved else previous.active

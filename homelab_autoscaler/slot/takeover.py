@@ -47,7 +47,7 @@ def is_inherited_node(node: CoreNode | None, slot: Node) -> bool:
 
 
 def is_inherited_claim(claim: NodeClaim) -> bool:
-    """Return whether the previous controller has started the claim's machine."""
+    """Return whether the previous controller started the claim's machine, and the claim is not taken over yet."""
     # A GitOps tool restores the annotation, so the operator's finalizer is what marks the takeover as done.
     was_moved = names.ANNOTATION_MIGRATED in claim.metadata.annotations and claim.wants_machine and not claim.committed
     return was_moved or names.FINALIZER_PREVIOUS_CONTROLLER in claim.metadata.finalizers

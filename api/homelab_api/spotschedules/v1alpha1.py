@@ -171,7 +171,7 @@ _STATUS_MODELS: Final[dict[str, type[ScheduleProviderStatus]]] = {
 
 
 def is_outdated(kind: str, generation: int | None, status: JsonObject, now: datetime) -> bool:
-    """Return whether the operator is about to replace a schedule provider's status, so that nothing may act on it.
+    """Return whether the operator is about to replace a schedule provider's status. If so, do not act on it.
 
     This happens when the operator was down while a window opened or closed, or while the spec changed. It is never the
     case for a third-party kind.

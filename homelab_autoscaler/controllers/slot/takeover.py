@@ -1,8 +1,9 @@
 """Takes over a slot and its claims from homecluster-dev/homelab-autoscaler without a power command.
 
 Nothing else acts on the slot or its claims until the takeover is done. Each reconcile makes the first write that is
-still missing, so a crash resumes at the same point. The writes that end the takeover come last. A step goes on only
-when the cache shows its result, so that the decision table cannot see a running machine without its claim afterwards.
+still missing, so a crash resumes at the same point. The writes that end the takeover come last. The next step starts
+only when the cache shows the result of the previous one. Otherwise, the decision table could see a running machine
+without its claim, and power it off.
 See docs/design/takeover.md.
 """
 
@@ -43,17 +44,17 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
         ConflictError: An object has changed since it was read.
     """
     slot = snapshot.slot
-    # An invalid slot cannot be shut down, so the operator's finalizers would only keep it from being moved.
+    # Do not take over an invalid slot. It cannot be shut down, so the operator's finalizers would block its deletion.
     error = None if slot.deleting else find_error(deps, snapshot)
     reason = error.message if error else _describe_wait(deps, snapshot)
     if reason or snapshot.dry_run:
-        message = f"the slot is not taken over yet: {reason}" if reason else _predict(deps, snapshot)
+        message = f"the slot is not taken over yet: {reason}" if reason else _describe_dry_run(deps, snapshot)
         waiting = new_condition(SlotCondition.WAITING, True, TAKEOVER if reason else FreezeCause.DRY_RUN, message)
-        solved = [kind for kind in _ERROR_CONDITIONS if error is None or kind != error.type]
-        deps.slot_conditions.set(slot, *filter(None, (waiting, error)), drop=solved)
+        cleared_conditions = [kind for kind in _ERROR_CONDITIONS if error is None or kind != error.type]
+        deps.slot_conditions.set(slot, *filter(None, (waiting, error)), drop=cleared_conditions)
         return StepResult(deps.after_retry_interval(snapshot.now))
     _adopt_cordon(deps, snapshot)
-    if _keep_node(deps, snapshot) or any(_update_claim(deps, snapshot, claim) for claim in snapshot.claims):
+    if _mark_storage_unknown(deps, snapshot) or any(_convert_claim(deps, snapshot, claim) for claim in snapshot.claims):
         return stop_and_requeue(deps, snapshot)
     if _is_unclaimed(deps, snapshot) and snapshot.power is PowerState.ON:
         return operations.adopt(deps, snapshot)
@@ -76,8 +77,8 @@ def replace_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
     deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
 
 
-def _predict(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
-    """Return the message of a dry run."""
+def _describe_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
+    """Return a message that describes what the takeover would do without the dry run."""
     claim, action = snapshot.owning_claim, ""
     if snapshot.power is PowerState.ON:
         action = f", and adopt the running machine {snapshot.slot.name}" if _is_unclaimed(deps, snapshot) else ""
@@ -122,14 +123,14 @@ def _describe_adoption_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
 
 
 def _is_unclaimed(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine would be powered off after the takeover, although no user has asked this operator."""
+    """Return whether the machine has no claim, so that the operator would power it off after the takeover."""
     if snapshot.slot.deleting or snapshot.is_reclaimed or deps.protection_reason(snapshot):
         return False
     return not any(claim.wants_machine or claim.committed for claim in snapshot.claims)
 
 
-def _update_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Make the next write that gives the claim the state of one of the operator's own. Return True if there was one."""
+def _convert_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Make the next write that converts an inherited claim for this operator. Return True if a write was made."""
     writer = deps.claim_status
     if claim.committed or not claim.active:
         return False
@@ -170,8 +171,11 @@ def _was_started(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     return any((job.metadata.creation_timestamp or created) >= created for job in startups)
 
 
-def _keep_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Keep a Node that is out of service, because a shutdown hides its storage drivers. Return True after the write."""
+def _mark_storage_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Record that an out-of-service Node may have local storage, so that it is kept. Return True if a write was made.
+
+    The CSI drivers of a Node are not visible after a shutdown.
+    """
     if snapshot.node is None or snapshot.unusable_reason is None or StorageFinding.read(snapshot.slot):
         return False
     detail = "the node may have local storage, and its CSI drivers are unknown until it is in service again"

@@ -21,27 +21,27 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import EventRecorder
 
 _Section = Literal["labels", "annotations"]
-_RECORDS: Final[dict[_Section, str]] = {
+_RECORD_ANNOTATIONS: Final[dict[_Section, str]] = {
     "labels": names.ANNOTATION_APPLIED_LABELS,
     "annotations": names.ANNOTATION_APPLIED_ANNOTATIONS,
 }
 
 
 def applied_keys(node: CoreNode, section: _Section) -> set[str]:
-    """Return the keys on the Node that its record lists. The record may be forged, so reserved keys do not count."""
+    """Return the Node's keys that are recorded as applied. Reserved keys are excluded, as the record may be forged."""
     rule = reserved_keys.LABELS if section == "labels" else reserved_keys.ANNOTATIONS
     entries = _entries(node, section)
-    recorded = node.metadata.annotations.get(_RECORDS[section], "").split(",")
+    recorded = node.metadata.annotations.get(_RECORD_ANNOTATIONS[section], "").split(",")
     return {key for key in entries.keys() & recorded if not rule.is_reserved(key, entries[key])}
 
 
 def metadata_changes(node: CoreNode, slot: Node, group: Group | None) -> dict[str, dict[str, str | None]]:
     """Return the `labels` and `annotations` of a merge patch that makes the Node match the specs, or {} if it does."""
     configured = configured_metadata(slot, group)
-    # Without both complete specs, a key that seems to be dropped may still be configured.
+    # Remove keys only if both specs are fully readable. Otherwise, a key that seems dropped may still be configured.
     may_remove = group is not None and not group.spec.unreadable_field and not slot.spec.unreadable_field
     desired: dict[_Section, dict[str, str | None]] = {"labels": {}, "annotations": {}}
-    for section, record in _RECORDS.items():
+    for section, record in _RECORD_ANNOTATIONS.items():
         entries = configured.labels if section == "labels" else configured.annotations
         dropped = applied_keys(node, section) - entries.keys()
         desired[section] |= entries
@@ -58,7 +58,7 @@ def metadata_changes(node: CoreNode, slot: Node, group: Group | None) -> dict[st
 def report_applied(recorder: EventRecorder, slot: Node, before: CoreNode, after: CoreNode) -> None:
     """Record an event if a patch has changed configured labels or annotations. It names keys, but no values."""
     parts = []
-    for section in _RECORDS:
+    for section in _RECORD_ANNOTATIONS:
         old, new = _entries(before, section), _entries(after, section)
         keys = sorted(applied_keys(before, section) | applied_keys(after, section))
         changes = {

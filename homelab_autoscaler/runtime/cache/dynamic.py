@@ -24,7 +24,7 @@ class DynamicWatch(Generic[T]):
     """An informer that belongs to its caller and ends at its first error. `Cache.start_watch` creates it.
 
     After an error, the kind may be gone or served in other versions, so the caller must look it up again and start a
-    new watch. The watch does not count for the readiness of the process.
+    new watch. The watch does not affect the readiness of the process.
 
     Args:
         kind: The model class of the objects.
@@ -56,7 +56,7 @@ class DynamicWatch(Generic[T]):
         self.informer.add_handler(self._handle_event, direct=True)
 
     def wait_for_sync(self, timeout: float) -> bool:
-        """Wait up to `timeout` seconds for the first list. Return False if it is missing or the watch has ended."""
+        """Wait up to `timeout` seconds for the first list. Return False on a timeout or if the watch has ended."""
         return self.informer.wait_for_sync(self._stop, timeout)
 
     def get(self, name: str, namespace: str) -> T | None:

@@ -1,7 +1,7 @@
 """Queries a Prometheus server that the installation has configured.
 
-Replies are untrusted, and the author of a query need not know the server's address or credentials. No message therefore
-contains any of them. See https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries.
+No message contains the server's reply, which is untrusted, or its address or credentials, which the author of a query
+need not know. See https://prometheus.io/docs/prometheus/latest/querying/api/#instant-queries.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ class PrometheusServer:
 
     def _query(self, field: str, query: str, max_age: timedelta) -> _Sample:
         subject = f'{field}: "{abbreviate(query)}"'
-        # With `lookback_delta`, the server ignores old samples inside an expression too. Older servers ignore it.
+        # With `lookback_delta`, the server ignores old samples inside an expression too. Old servers lack it.
         response = self._get({"query": query, "timeout": self.timeout, "lookback_delta": max_age.total_seconds()})
         status = response.status_code
         if status in _INVALID_QUERY_STATUSES:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def find_spec_error(spec: PrometheusSpotScheduleSpec) -> str:
-    """Return why a spec cannot be evaluated, or "". Such a spec was stored under another version of the CRD."""
+    """Return why a spec cannot be evaluated, or "". Only another version of the CRD accepts such a spec."""
     if spec.unsupported_reason:
         return spec.unsupported_reason
     for field, text in (("spec.threshold", spec.threshold), ("spec.hysteresis", spec.hysteresis)):

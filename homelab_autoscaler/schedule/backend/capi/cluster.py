@@ -42,7 +42,7 @@ class NodeCluster:
         node_writer: Writes cordons, taints and annotations to nodes.
         evictor: Removes pods from a node, in a drain or a reclaim.
         agent_config: Writes the agent's node label and ConfigMap.
-        protection: Identifies the manager's own node and pod.
+        protection: Identifies the operator's own node and pod.
         managed_by_slot: Returns whether a slot has reclaimed the node or handles its agent and reclaim requests.
     """
 

@@ -5,9 +5,9 @@ Node names repeat across clusters, so a wrong answer would drain another machine
 - A kubeconfig Secret selects the workload cluster. See `kubeconfig_ref`.
 - Without that Secret, the node is looked up in the management cluster. That never applies if the spec names the Secret,
   or if the status shows that the machine is in a workload cluster.
-- A node that has the same UID in the management cluster is handled there. Its cluster manages itself, so the node can
-  have a slot or run the operator.
-- A node that is already known is not replaced by a node of another server, even if its name and provider ID match.
+- A node that has the same UID in the management cluster is handled there. The kubeconfig then points to the management
+  cluster itself, so the node can have a slot or run the operator.
+- The node in `status.nodeRef` is not replaced by a node from another API server, even if name and provider ID match.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class NodeLocation:
 
     @property
     def is_cleanup_blocked(self) -> bool:
-        """Whether the cluster cannot be used but may still exist. A deleted Cluster takes its Secret with it."""
+        """Whether the cluster cannot be used but may still exist. A missing Secret means a deleted Cluster."""
         return self.problem is not None and self.problem.reason is not MachineReason.KUBECONFIG_NOT_FOUND
 
 
@@ -95,11 +95,13 @@ class NodeLocator:
         node_name = machine_node_name(capi_machine) if capi_machine is not None else ""
         node_ref, recorded = machine.status.node_ref, machine.status.workload_cluster
         known_uid = node_ref.uid if node_ref is not None and node_ref.name == node_name else ""
-        known_local = self._management.get_node(node_name) if known_uid else None
-        if known_local is not None and known_local.uid != known_uid:
-            known_local = None
+        management_node = self._management.get_node(node_name) if known_uid else None
+        if management_node is not None and management_node.uid != known_uid:
+            management_node = None
         try:
-            location = self._look_up(machine, capi_machine, node_name, is_known_local=known_local is not None)
+            location = self._look_up(
+                machine, capi_machine, node_name, is_in_management_cluster=management_node is not None
+            )
         except ClusterUnusableError as problem:
             location = NodeLocation(problem=problem, workload=recorded)
         is_known_node = location.node is not None and location.node.uid == known_uid
@@ -107,16 +109,21 @@ class NodeLocator:
             location = replace(location, node=None, workload=recorded)
         if location.node is not None:
             return replace(location, protection_reason=location.cluster.node_writer.protection_reason(location.node))
-        if known_local is not None:  # A broken kubeconfig must not end the protection of the operator's own node.
-            return replace(location, protection_reason=self._management.node_writer.protection_reason(known_local))
+        if management_node is not None:  # A broken kubeconfig must not end the protection of the operator's own node.
+            return replace(location, protection_reason=self._management.node_writer.protection_reason(management_node))
         return location
 
     def _look_up(
-        self, machine: ScheduledMachine, capi_machine: Unstructured | None, node_name: str, *, is_known_local: bool
+        self,
+        machine: ScheduledMachine,
+        capi_machine: Unstructured | None,
+        node_name: str,
+        *,
+        is_in_management_cluster: bool,
     ) -> NodeLocation:
         previous_name = machine.status.node_ref.name if machine.status.node_ref is not None else ""
         names = {node_name, previous_name} - {""}
-        skips_secret = is_known_local and machine.spec.kubeconfig_secret_ref is None
+        skips_secret = is_in_management_cluster and machine.spec.kubeconfig_secret_ref is None
         found = None if skips_secret else self._read_workload_nodes(machine, capi_machine, names)
         if found is None or self._has_management_node(found[1].values()):
             location = NodeLocation(usable_cluster=self._management)
@@ -160,7 +167,7 @@ class NodeLocator:
                 return None
             text = f'cannot use the kubeconfig in Secret "{ref.name}": workload clusters are disabled. {ENABLE_HINT}'
             raise ClusterUnusableError(MachineReason.WORKLOAD_CLUSTERS_DISABLED, text)
-        # Between two windows, the cluster stays known until the spec names another one.
+        # Even without a Machine, the recorded workload cluster is required until the spec selects another Secret.
         is_required = is_required or (recorded is not None and recorded.secret_name == ref.name)
         request = Request(machine.namespace, machine.name)
         try:
@@ -172,13 +179,13 @@ class NodeLocator:
             self._workloads.release(request)
             if isinstance(error, ApiError) and not is_required:
                 return None
-            raise _secret_problem(ref, error) from None
+            raise _to_cluster_error(ref, error) from None
         try:
             if not names:
                 cluster.connection.check_reachable()
             nodes = {name: node for name in names if (node := cluster.nodes.get_node(name)) is not None}
         except ApiError as error:
-            if cluster.connection.is_closed:  # The cluster is not the cause.
+            if cluster.connection.is_closed:  # The operator closed the connection, so this is not an outage.
                 raise
             text = f'cannot reach the workload cluster of Secret "{ref.name}": {cluster.connection.describe(error)}'
             raise ClusterUnusableError(MachineReason.WORKLOAD_CLUSTER_UNREACHABLE, text) from None
@@ -190,7 +197,7 @@ def _server_hash(workload: WorkloadClusterRef | None) -> str:
     return workload.server_hash if workload is not None else ""
 
 
-def _secret_problem(ref: KubeconfigSecretRef, error: ApiError | KubeconfigError) -> ClusterUnusableError:
+def _to_cluster_error(ref: KubeconfigSecretRef, error: ApiError | KubeconfigError) -> ClusterUnusableError:
     if isinstance(error, KubeconfigError):
         reason, cause = MachineReason.KUBECONFIG_INVALID, str(error)
     elif isinstance(error, NotFoundError):

@@ -49,7 +49,7 @@ class WorkloadClusters:
     It is thread-safe. Add it to the manager, so that all connections are closed when the manager stops.
 
     Args:
-        write_check: Raises if this process may not write, because it is not the leader.
+        write_check: Raises an exception if this process is not the leader and so may not write.
         allowed_nodes: Shell patterns of the node names that the operator may manage. Empty allows all.
         agent_namespace: The namespace of the reclaim agents in every workload cluster.
         drain_step: The time limit of one eviction step, in seconds.
@@ -114,7 +114,7 @@ class WorkloadClusters:
             self._clusters.pop(secret).connection.close()
 
     def _connect(self, secret: _SecretKey, kubeconfig: Kubeconfig) -> WorkloadCluster:
-        name, on_change = f"{secret.namespace}/{secret.name}", partial(self._enqueue_users, secret)
+        name, on_change = f"{secret.namespace}/{secret.name}", partial(self._enqueue_machines, secret)
         connection = WorkloadConnection(name, kubeconfig, self._clock, self._write_check, on_change)
         client, reason = connection.client, self._protection.removal_reason
         writer = NodeWriter(client, reason)
@@ -132,7 +132,7 @@ class WorkloadClusters:
         connection.start()
         return WorkloadCluster(connection, nodes)
 
-    def _enqueue_users(self, secret: _SecretKey, node_name: str | None) -> None:
+    def _enqueue_machines(self, secret: _SecretKey, node_name: str | None) -> None:
         with self._lock:
             usages = list(self._usage.items())
         for machine, usage in usages:

@@ -39,7 +39,7 @@ _WATCH_SECONDS: Final = 300
 _PAUSE_PER_EVENT: Final = 0.01
 """Limits the CPU time that a flood of watch events can use."""
 _MAX_UID_LENGTH: Final = 64
-_ANY_NODE: Final = "homelab-autoscaler-reachability-check"
+_PLACEHOLDER_NODE_NAME: Final = "homelab-autoscaler-reachability-check"
 
 
 class WorkloadConnection:
@@ -49,7 +49,7 @@ class WorkloadConnection:
 
     Args:
         name: Identifies the cluster in logs.
-        write_check: Raises if this process may not write, because it is not the leader.
+        write_check: Raises an exception if this process is not the leader and so may not write.
         on_change: Called in the background thread with the name of a changed node, or None if any may have changed.
 
     Raises:
@@ -104,7 +104,7 @@ class WorkloadConnection:
                 node = self.client.get(CoreNode, name)
         except NotFoundError:
             return None
-        # Both are copied to the status, so a value that the CRD rejects would block every status update.
+        # The name and UID go into the status, so a value that the CRD rejects would block every status update.
         if node.name != name or not 0 < len(node.uid) <= _MAX_UID_LENGTH:
             raise UnreadableError(f"the response is not node {name}")
         return node
@@ -114,12 +114,12 @@ class WorkloadConnection:
         return self._outage or _describe(error)
 
     def check_reachable(self) -> None:
-        """Send a request, for a machine that has no node to get yet.
+        """Check that the cluster responds. Use it for a machine that has no node yet.
 
         Raises:
             ApiError: The request failed.
         """
-        self.get_node(_ANY_NODE)
+        self.get_node(_PLACEHOLDER_NODE_NAME)
 
     @property
     def is_closed(self) -> bool:
@@ -168,7 +168,7 @@ class WorkloadConnection:
                 self._nodes.watch(resource_version=version, timeout_seconds=_WATCH_SECONDS, initial_events=False)
             ) as watch,
         ):
-            if self._outage or self.is_closed:  # That happened too early to interrupt this watch.
+            if self._outage or self.is_closed:  # An outage or close before this watch began did not interrupt it.
                 return
             for event in watch:
                 if event.type == "ERROR":

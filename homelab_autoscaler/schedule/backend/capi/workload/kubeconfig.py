@@ -99,7 +99,8 @@ def kubeconfig_ref(machine: ScheduledMachine, joined_cluster: str = "") -> Kubec
     """
     if machine.spec.kubeconfig_secret_ref is not None:
         return machine.spec.kubeconfig_secret_ref
-    # Keep an earlier Secret only if it was in use. Admission has not checked any other name for this ScheduledMachine.
+    # Use the Secret of the joined cluster only if the status records it. The admission policy checks that the author
+    # may read the Secrets in the spec and the status, but does not check the Machine's `clusterName`.
     recorded = machine.status.workload_cluster
     if recorded is not None and recorded.secret_name == f"{joined_cluster}-kubeconfig":
         return KubeconfigSecretRef(name=recorded.secret_name)
