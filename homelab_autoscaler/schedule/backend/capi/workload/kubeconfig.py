@@ -27,6 +27,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
 
 _MAX_BYTES: Final = 64 * 1024
+_MAX_DEPTH: Final = 16
+_MAX_YAML_EVENTS: Final = 2000
+_HOST: Final = re.compile(r"[\w:-]{1,63}(\.[\w-]{1,63})*\.?", re.ASCII)
 _TOKEN: Final = re.compile(r"[!-~]*")
 _ACCEPTED_FIELDS: Final = {
     "cluster": ("server", "certificate-authority-data", "tls-server-name", "disable-compression", "extensions"),
@@ -141,9 +144,12 @@ def parse_kubeconfig(content: bytes) -> Kubeconfig:
         raise KubeconfigError("token contains a space or a character that is not ASCII. Replace it")
     if not token and not user.get("client-certificate-data"):
         raise KubeconfigError(f"the user has no credentials. {_USE_INLINE_CREDENTIALS}")
+    server_name = _text(cluster, "tls-server-name")
+    if server_name and not _HOST.fullmatch(server_name):
+        raise KubeconfigError("tls-server-name is not a host name or an IP address. Correct it")
     return Kubeconfig(
         server=_server(cluster),
-        server_name=_text(cluster, "tls-server-name"),
+        server_name=server_name,
         ca=_data(cluster, "certificate-authority-data"),
         token=token,
         certificate=_data(user, "client-certificate-data"),
@@ -155,14 +161,24 @@ def _load_yaml(content: bytes) -> JsonObject:
     if len(content) > _MAX_BYTES:
         raise KubeconfigError(f"it is larger than {_MAX_BYTES // 1024} KiB. Keep only one context")
     try:
-        # With aliases, a small document can take exponential time to load.
-        has_aliases = any(isinstance(token, yaml.AliasToken) for token in yaml.scan(content))
-        document = None if has_aliases else yaml.safe_load(content)
+        document = None if _is_too_complex(content) else yaml.safe_load(content)
     except Exception:  # noqa: BLE001 - PyYAML raises many types, and its messages quote the document
         document = None
     if not isinstance(document, dict):
-        raise KubeconfigError("it is not a YAML mapping without aliases. Use `kubectl config view --minify --flatten`")
+        raise KubeconfigError(
+            "it is not a YAML mapping without aliases, or is too complex. Use `kubectl config view --minify --flatten`"
+        )
     return document
+
+
+def _is_too_complex(content: bytes) -> bool:
+    """Return whether loading could be slow. Aliases take exponential time, and deep nesting takes quadratic time."""
+    depth = 0
+    for count, event in enumerate(yaml.parse(content)):
+        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        if isinstance(event, yaml.AliasEvent) or depth > _MAX_DEPTH or count > _MAX_YAML_EVENTS:
+            return True
+    return False
 
 
 def _entries(document: JsonObject, kind: str) -> dict[str, JsonObject]:
