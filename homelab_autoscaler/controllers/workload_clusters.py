@@ -1,7 +1,7 @@
 """Gives the reconciles of Cluster API machines their own workers, because they may wait for a workload cluster.
 
 The schedule controller still receives all watch events, and forwards the requests for these machines. A slow cluster
-therefore never delays a slot. Each cluster occupies at most one of the Cluster API workers.
+therefore never delays a slot. The Cluster API workers are started when they are needed.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
 
-_MIN_WORKERS: Final = 8
+_MAX_WORKERS: Final = 256
+"""This many clusters must hang at the same time before another machine has to wait."""
 _BUSY_RETRY_SECONDS: Final = 0.2
 
 
@@ -36,7 +37,7 @@ def new_workload_clusters(manager: Manager, deps: ControllerDependencies) -> Wor
 
 
 class _PerClusterLimiter:
-    """Runs at most one reconcile at a time for each kubeconfig Secret."""
+    """Runs at most one reconcile at a time for each kubeconfig Secret. The kill switch does not wait for its turn."""
 
     def __init__(self, deps: ControllerDependencies, clusters: WorkloadClusters, inner: Reconciler) -> None:
         self._deps = deps
@@ -50,6 +51,8 @@ class _PerClusterLimiter:
         if machine is None or machine.spec.slot_ref is not None:
             self._clusters.release(request)
             return Result()
+        if machine.spec.kill_switch:
+            return self._inner.reconcile(request)
         secret = (machine.namespace, kubeconfig_ref(machine).name)
         with self._lock:
             if secret in self._busy:
@@ -77,7 +80,7 @@ class ClusterApiForwarder:
         self._controller = (
             ControllerBuilder(manager, "cluster-api-schedule")
             .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
-            .with_options(workers=max(_MIN_WORKERS, deps.options.workers))
+            .with_options(workers=_MAX_WORKERS)
             .complete(_PerClusterLimiter(deps, clusters, inner))
         )
         clusters.enqueue = self._controller.enqueue

@@ -62,7 +62,7 @@ class ControllerRunner:
         cache: Its informers must sync before the first reconcile.
         metrics: The manager's metrics.
         kind: The name of the reconciled kind, for logs.
-        workers: The maximum number of concurrent reconciles.
+        workers: The maximum number of concurrent reconciles. Their threads are started when they are needed.
         reconcile_timeout: Seconds after which a reconcile can send no more requests, or None for no limit.
         rate_limiter: The backoff after a failed reconcile. The default doubles from 5 ms to 1000 s.
         sync_timeout: Seconds to wait for the informers to sync.
@@ -98,6 +98,8 @@ class ControllerRunner:
         self._gate = gate
         self._lock = threading.Lock()
         self._started = False
+        self._threads: list[threading.Thread] = []
+        self._busy_count = 0
         self._registrations: list[Registration[Any]] = []
         self._pending_registrations: list[Callable[[], Registration[Any]]] = []
         self._handlers_registered = False
@@ -188,17 +190,27 @@ class ControllerRunner:
             self._started = True
         self.warm_up(stop)
         unsubscribe = stop.on_set(self.queue.shut_down)
-        threads = [
-            threading.Thread(target=self._run_worker, name=f"{self.name}/worker-{number}", daemon=True)
-            for number in range(self.workers)
-        ]
         try:
-            for thread in threads:
-                thread.start()
-            for thread in threads:
+            self._keep_one_worker_idle(change=0)
+            for thread in self._threads:  # A worker adds to the list only before it ends, so none is missed.
                 thread.join()
         finally:
             unsubscribe()
+
+    def _keep_one_worker_idle(self, change: int) -> None:
+        """Add `change` to the number of busy workers. If all are busy, start another one, up to the limit."""
+        with self._lock:
+            self._busy_count += change
+            if self._busy_count == len(self._threads) < self.workers:
+                name = f"{self.name}/worker-{len(self._threads)}"
+                thread = threading.Thread(target=self._run_worker, name=name, daemon=True)
+                try:
+                    thread.start()
+                except RuntimeError:  # The process has reached its thread limit. The other workers continue.
+                    if not self._threads:
+                        raise
+                else:
+                    self._threads.append(thread)
 
     def _run_worker(self) -> None:
         structlog.contextvars.bind_contextvars(controller=self.name)
@@ -208,8 +220,10 @@ class ControllerRunner:
             except QueueShutDown:
                 return
             try:
+                self._keep_one_worker_idle(change=1)
                 self.process(request, priority)
             finally:
+                self._keep_one_worker_idle(change=-1)
                 self.queue.done(request)
 
     def process(self, request: Request, priority: int = 0) -> None:

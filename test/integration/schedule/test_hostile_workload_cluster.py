@@ -115,7 +115,7 @@ def test_token_is_sent_only_to_the_server_of_the_certificate(monkeypatch):
 
 
 @pytest.mark.slow
-def test_hanging_cluster_blocks_neither_other_machines_nor_the_shutdown(control_plane, namespace, monkeypatch):
+def test_hanging_clusters_block_neither_other_machines_nor_the_shutdown(control_plane, namespace, monkeypatch):
     """The timeout is longer than the test, so only the isolation lets it finish."""
     monkeypatch.setattr(connection, "_TIMEOUT", 1000.0)
     control_plane.install_crds(CRDS)
@@ -131,12 +131,24 @@ def test_hanging_cluster_blocks_neither_other_machines_nor_the_shutdown(control_
     ):
         cluster = {"apiVersion": capi.kinds.cluster.api_version, "kind": "Cluster", **capi_cluster_body(capi.kinds)}
         control_plane.client.create(resources.path(capi.kinds.cluster, namespace), cluster)
-        secret = {"metadata": {"name": "far"}, "data": Secret.encode({"value": server.kubeconfig()})}
-        client.create_json(Secret, secret, namespace)
-        for number in range(10):  # More than there are workers.
-            body = scheduled_machine_body(f"far-{number}", "v1beta2", kubeconfigSecretRef={"name": "far"})
+
+        def create_machine(name, secret, **spec):
+            body = scheduled_machine_body(name, "v1beta2", kubeconfigSecretRef={"name": secret}, **spec)
             client.create_json(ScheduledMachine, body, namespace)
-        control_plane.eventually(lambda: any(b"/nodes/" in entry for entry in server.requests), "a reconcile hangs")
+
+        def wait_for_hanging_reconciles(count):
+            control_plane.eventually(
+                lambda: sum(b"/nodes/" in entry for entry in server.requests) == count, f"{count} hang", timeout=45
+            )
+
+        for name in (f"far-{number}" for number in range(10)):
+            secret = {"metadata": {"name": name}, "data": Secret.encode({"value": server.kubeconfig()})}
+            client.create_json(Secret, secret, namespace)
+            create_machine(name, name)
+        wait_for_hanging_reconciles(10)
+        create_machine("waits-for-its-turn", "far-0")
+        create_machine("killed", "far-0", killSwitch=True)
+        wait_for_hanging_reconciles(11)
         others = {
             "slot": {"metadata": {"name": "slot"}, "spec": {"slotRef": {"name": "m"}, "schedule": ALWAYS_CLOSED}},
             "near": scheduled_machine_body("near", "v1beta2", schedule=ALWAYS_CLOSED),
