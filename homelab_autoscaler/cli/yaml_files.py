@@ -65,7 +65,7 @@ class _Dumper(yaml.SafeDumper):
 
 
 # kubectl reads more plain values as booleans or numbers than PyYAML, such as y, 08 and 1e3. This makes them quoted.
-_Dumper.add_implicit_resolver(  # type: ignore[no-untyped-call]
+_Dumper.add_implicit_resolver(
     "!ambiguous", re.compile(r"([yYnN]|[-+]?[\d.][\d._]*([eE][-+]?\d+)?|[-+]?0[oOxXbB][\da-fA-F_]+)$"), None
 )
 
