@@ -229,6 +229,10 @@ def is_node_of_machine(capi_machine: Unstructured, node: CoreNode) -> bool:
     uid = as_dict(capi_machine.status.get("nodeRef")).get("uid")
     if uid and uid == node.uid:
         return True
+    # A provider ID can repeat too, for example `k3s://NAME`. Cluster API copies the system UUID from the right node.
+    expected, actual = as_dict(capi_machine.status.get("nodeInfo")).get("systemUUID"), node.status.node_info.system_uuid
+    if expected and actual and expected != actual:
+        return False
     provider_id = machine_provider_id(capi_machine)
     return bool(provider_id) and provider_id == node.spec.provider_id
 

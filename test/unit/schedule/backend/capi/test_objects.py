@@ -177,6 +177,14 @@ def test_node_matches_machine_by_uid_or_provider_id_but_not_name_alone(ref, prov
     assert is_node_of_machine(found, node) is matches
 
 
+@pytest.mark.parametrize(("system_uuid", "matches"), [("a", True), ("", True), ("b", False)])
+def test_node_with_the_same_provider_id_on_other_hardware_does_not_match(system_uuid, matches):
+    body = {"spec": {"providerID": "k3s://n"}, "status": {"nodeInfo": {"systemUUID": system_uuid}}}
+    node = CoreNode.from_json({"metadata": {"name": "n", "uid": "n-1"}, **body})
+    found = machine("v1beta2", body["spec"], {"nodeRef": {"name": "n"}, "nodeInfo": {"systemUUID": "a"}})
+    assert is_node_of_machine(found, node) is matches
+
+
 @pytest.mark.parametrize(
     ("status", "expected"),
     [
