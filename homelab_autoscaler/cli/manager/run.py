@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from homelab_api import names
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler import package_version
 from homelab_autoscaler.cli.connection import check_cluster, cluster_config, parse_autoscaler_flag
@@ -178,6 +179,7 @@ def _build_manager(
         namespace=pools_namespace,
         jobs=job_options,
         pod_policy=pod_policy,
+        operator_namespace=flags.own_namespace or names.DEFAULT_NAMESPACE,
         own_node=flags.own_node,
         own_pod=leader_label.pod,
         allowed_nodes=flags.webhook.nodes,

@@ -28,13 +28,17 @@ from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
-from homelab_autoscaler.slot.takeover import TAKEOVER, is_inherited_claim, is_inherited_slot
+from homelab_autoscaler.slot.takeover import MOVE_HINT, TAKEOVER, is_inherited_claim, is_inherited_slot
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _ERROR_CONDITIONS: Final = (SlotCondition.INVALID_SLOT, SlotCondition.UNKNOWN_GROUP)
+_MUST_MOVE: Final = (
+    f"it is in the operator's namespace. {MOVE_HINT} Until you have deleted the originals, the operator must manage "
+    "only the new namespace (Helm values pools.namespace and allNamespaces.enabled=false)"
+)
 
 
 def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -45,8 +49,9 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
     """
     slot = snapshot.slot
     # Do not take over an invalid slot. It cannot be shut down, so the operator's finalizers would block its deletion.
-    error = None if slot.deleting else find_error(deps, snapshot)
-    reason = error.message if error else _describe_wait(deps, snapshot)
+    must_move = slot.namespace == deps.options.operator_namespace
+    error = None if slot.deleting or must_move else find_error(deps, snapshot)
+    reason = _MUST_MOVE if must_move else error.message if error else _describe_wait(deps, snapshot)
     if reason or snapshot.dry_run:
         message = f"the slot is not taken over yet: {reason}" if reason else _describe_dry_run(deps, snapshot)
         waiting = new_condition(SlotCondition.WAITING, True, TAKEOVER if reason else FreezeCause.DRY_RUN, message)

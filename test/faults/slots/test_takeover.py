@@ -294,3 +294,17 @@ def test_running_machine_is_adopted_if_its_slot_was_moved_without_migrate(cluste
     cluster.run(120)
     assert [(claim.spec.request.call, claim.phase) for claim in cluster.claims()] == [(Call.ADOPT, "ready")]
     assert cluster.commands() == []
+
+
+def test_slot_in_the_operators_namespace_is_not_taken_over_and_can_be_deleted(cluster):
+    claim = ready(cluster)
+    cluster.assembly = replace(cluster.assembly, operator_namespace=NAMESPACE)
+    cluster.start()
+    cluster.run(60)
+    assert "manifests migrate" in waiting_message(cluster)
+    cluster.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
+    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.run(120)
+    assert (cluster.slot(), cluster.claims(), cluster.commands()) == (None, [], [])
+    assert not cluster.node().spec.unschedulable
