@@ -161,7 +161,8 @@ def test_a_release_adopts_running_machines_in_both_layouts(world, tmp_path):
             "create", "-n", OPERATOR_NAMESPACE, "-f-", stdin=json.dumps(homelab.slot()), check=False
         )
         assert "manifests migrate" in rejected.stderr
-        edited = world.kubectl("label", f"nodes.{names.GROUP}", off, "rack=1", "-n", OPERATOR_NAMESPACE)
+        edit = json.dumps({"spec": {"nodeLabels": {"rack": "1"}}})
+        edited = world.kubectl("patch", "slot", off, "-n", OPERATOR_NAMESPACE, "--type=merge", "-p", edit)
         assert "manifests migrate" in edited.stderr
 
         migration.run(MOVE)
