@@ -361,6 +361,19 @@ def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_report
 
 
 @one_version
+def test_drain_reports_its_timeout_when_pod_lists_keep_failing(world):
+    world.define(FAST, nodeDrainTimeout="20s")
+    world.wait_until_ready()
+    failing = world.deny("pods", methods=("GET",), error=(500, "InternalError"))
+    world.delete()
+    world.until("timed out", lambda: world.reported()[0] == "DrainTimedOut", within=60)
+    assert "draining node web: cannot list its pods: no. The machine stays" in world.reported()[1]
+    assert world.machine["metadata"].get("deletionTimestamp") is None
+    failing.clear()
+    world.until("gone", lambda: not world.capi_objects)
+
+
+@one_version
 @pytest.mark.parametrize(
     ("plural", "method", "message", "seconds_late"),
     [("nodes", "PATCH", "cordon failed: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],

@@ -163,22 +163,24 @@ class CapiBackendHarness:
             self.crash_after_write = None
             raise SimulatedCrash
 
-    def deny(self, plural, meanwhile=lambda: None, methods=("POST",)):
-        """Respond with 403 to these methods on a resource. Clear the returned list to stop.
+    def deny(self, plural, meanwhile=lambda: None, methods=("POST",), error=(403, "Forbidden")):
+        """Respond with an error to these methods on a resource. Clear the returned list to stop.
 
         `meanwhile` is called on each denial, before the backend sees the response.
         """
         self._denied = [plural]
         self._on_denial = meanwhile
         self._methods = methods
+        self._error = error
         return self._denied
 
     def _maybe_deny(self, method, target):
         if not self._denied or method not in self._methods or not set(self._denied) & set(re.split("[/?]", target)):
             return None
         self._on_denial()
-        status = {"kind": "Status", "status": "Failure", "reason": "Forbidden", "message": "no", "code": 403}
-        return 403, orjson.dumps(status)
+        code, reason = self._error
+        status = {"kind": "Status", "status": "Failure", "reason": reason, "message": "no", "code": code}
+        return code, orjson.dumps(status)
 
     def run(self, seconds):
         """Advance virtual time and run the reconciles that become due."""

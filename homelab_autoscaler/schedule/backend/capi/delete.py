@@ -71,10 +71,9 @@ def _drain(
 
     Raises:
         ConflictError: The node has changed since it was read.
-        ApiError: The pods cannot be listed.
+        ApiError: The API server denies the list of pods, or the list is incomplete.
     """
     start = removal.drain_start
-    deadline = start + removal.drain_timeout
     # Cordon even for the kill switch, because the node may outlive its Machine and would accept pods.
     denial, is_forced = None, _is_forced(scheduled_machine, removal)
     if not is_forced or not is_unschedulable(node):  # Keep a reclaim's taint.
@@ -82,8 +81,13 @@ def _drain(
         node, denial = cluster.node_writer.try_apply(node, patch)
     if is_forced:
         return None
-    timed_out = now >= deadline
-    remaining, incomplete = cluster.evictor.remaining_pods(node.name, resume=True)
+    timed_out = now >= start + removal.drain_timeout
+    try:
+        remaining, incomplete = cluster.evictor.remaining_pods(node.name, resume=True)
+    except ApiError as error:
+        if error.refused:
+            raise
+        return _pending_drain(node, f"cannot list its pods: {error.message}", removal, now, is_lasting=timed_out)
     pods = [pod for pod in remaining if not (timed_out and is_overdue(pod, now))]
     if not pods and incomplete is not None:
         raise incomplete
@@ -98,9 +102,16 @@ def _drain(
     else:  # Do not evict pods yet, because they could be rescheduled to the same node.
         detail = f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"
         is_lasting = True
+    return _pending_drain(node, detail, removal, now, is_lasting=is_lasting)
+
+
+def _pending_drain(
+    node: CoreNode, detail: str, removal: RemovalRequest, now: datetime, *, is_lasting: bool
+) -> PendingDrain:
+    deadline = removal.drain_start + removal.drain_timeout
     requeue_at = now + (_BLOCKED_RETRY_DELAY if is_lasting else _DRAIN_POLL_INTERVAL)
     message = f"draining node {node.name}: {detail}"
-    if timed_out:
+    if now >= deadline:
         message += ". The machine stays until the node is drained. To remove it anyway, set spec.killSwitch to true"
         return PendingDrain(requeue_at, MachineReason.DRAIN_TIMED_OUT, message)
     message += f". The drain times out at {format_time(deadline)}"
