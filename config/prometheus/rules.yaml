@@ -165,7 +165,7 @@ spec:
           annotations:
             summary: The schedule provider of ScheduledMachine {{ $labels.schedule }} gives no answer
             description: The machine keeps its last state. The ScheduledMachine's SpotScheduleResolved condition shows the cause and the fix.
-            runbook_url: docs/reference/reasons.md#spotscheduleresolved
+            runbook_url: docs/guides/monitoring.md#scheduleproviderunresolved
         - alert: HomelabAutoscalerStartupPaused
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="StartupPaused"}) == 1
           for: 1h

@@ -208,7 +208,7 @@ spec:
         - alert: HomelabAutoscalerScheduleProviderUnresolved
           annotations:
             description: 'The machine keeps its last state. The ScheduledMachine''s SpotScheduleResolved condition shows the cause and the fix.'
-            runbook_url: 'docs/reference/reasons.md#spotscheduleresolved'
+            runbook_url: 'docs/guides/monitoring.md#scheduleproviderunresolved'
             summary: 'The schedule provider of ScheduledMachine {{ "{{" }} $labels.schedule }} gives no answer'
           expr: 'max by (schedule) (homelab_autoscaler_schedule_provider_unresolved) == 1'
           for: '15m'

@@ -191,7 +191,7 @@ def test_extend_and_skip_fail_when_schedule_never_changes():
     always, never = calendar(windows=[{"from": "00:00", "to": "24:00"}]), calendar(daysOfWeek=[], hoursOfDay=[])
     with pytest.raises(CommandError, match="stays open for the next 400 days"):
         extend_window(always, now, None, timedelta(hours=1))
-    with pytest.raises(CommandError, match=r"Set spec\.schedule\.enabled to false"):
+    with pytest.raises(CommandError, match=r"Set spec\.enabled to false"):
         skip_window(always, now, None)
     with pytest.raises(CommandError, match="no window opens in the next 400 days"):
         skip_window(never, now, None)
