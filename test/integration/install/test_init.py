@@ -86,6 +86,7 @@ def ipmi_flags(bmc):
     return ["--power=ipmi", *(f"--set=ipmi.{name}={value}" for name, value in settings.items())]
 
 
+@pytest.mark.partners
 @pytest.mark.requirement("SEC-8")
 def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     mini, server = lab.machine("mini"), lab.machine("server")
