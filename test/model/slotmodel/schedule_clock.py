@@ -15,6 +15,7 @@ from zoneinfo import ZoneInfo
 
 from homelab_autoscaler.lifecycle.other_controllers import ControllerDetector
 from homelab_autoscaler.schedule import evaluation, grace
+from homelab_autoscaler.schedule.validation import Blocks, FieldError
 from homelab_autoscaler.schedule.window import WindowChange
 from slotmodel.object_store import BEFORE_CHANGE, BEFORE_PREVIOUS_CHANGE, NEXT_CHANGE, age_of, time_ago
 
@@ -88,13 +89,13 @@ def install_clock(patch, context):
 
     zone = ZoneInfo(VALID_TIMEZONE)
 
-    def calendar(schedule):
-        if schedule.timezone != VALID_TIMEZONE:
-            raise ValueError(schedule.timezone)
-        return _Calendar(context.read_input("open"), zone)
+    def validate_spec(spec, _name):
+        if spec.schedule.timezone == VALID_TIMEZONE:
+            return []
+        return [FieldError("spec.schedule.timezone", spec.schedule.timezone, "correct it", Blocks.SCHEDULE)]
 
-    patch.setattr(evaluation, "parse_schedule", calendar)
-    patch.setattr(evaluation, "validate_spec", lambda spec, name: ())
+    patch.setattr(evaluation, "parse_schedule", lambda schedule: _Calendar(context.read_input("open"), zone))
+    patch.setattr(evaluation, "validate_spec", validate_spec)
     patch.setattr(evaluation, "active_exception", lambda calendar, moment: None)
     for module in (evaluation, grace):
         patch.setattr(module, "is_window_open", _is_window_open)
