@@ -116,6 +116,7 @@ def non_default_value(path, schema):
         "interval": "=7s",
         "kubernetesMinor": "=33",
         "resources": ".limits.cpu=7",
+        "servers": ".other.url=http://other",
     }
     by_type = {"string": "=other", "integer": "=7", "object": ".other=other"}
     if "enum" in schema:
