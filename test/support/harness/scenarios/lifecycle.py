@@ -96,7 +96,7 @@ def node_metadata(pool: PoolClient, machine: str) -> None:
 
 
 def configured_metadata(pool: PoolClient, machine: str) -> None:
-    """A running node gets the slot's keys, keeps them after a manual change, and loses one that the slot drops."""
+    """A running node gets the slot's keys and taints, keeps them after a manual change, and loses a dropped key."""
     name = f"node-{machine}"
 
     def wait_for(rack: str | None, note: str | None) -> None:
@@ -106,6 +106,9 @@ def configured_metadata(pool: PoolClient, machine: str) -> None:
 
         pool.until(f"the node has rack={rack} and note={note}", matches)
 
+    def has_taint() -> bool:
+        return any(taint.key == "rack" for taint in pool.client.get(CoreNode, name).spec.taints)
+
     def change_slot(**spec: Any) -> None:
         pool.client.patch(Node, machine, pool.namespace, MergePatch({"spec": spec}))
 
@@ -113,6 +116,10 @@ def configured_metadata(pool: PoolClient, machine: str) -> None:
     wait_for("1", "a")
     pool.client.patch(CoreNode, name, None, MergePatch({"metadata": {"labels": {"rack": "2"}}}))
     wait_for("1", "a")
+    change_slot(nodeTaints=[{"key": "rack", "effect": "PreferNoSchedule"}])
+    pool.until("the node has the taint", has_taint)
+    pool.untaint(name, "rack")
+    pool.until("the taint is restored", has_taint)
     change_slot(nodeLabels=None)
     wait_for(None, "a")
     shutdown(pool, machine)
