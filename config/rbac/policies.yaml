@@ -1098,8 +1098,10 @@ spec:
       && !(oldObject == null && key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from'']
       || key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] == ''DeletedByHand''))'
   validations:
-  - expression: oldObject != null || !(object.spec.request.call in ['Schedule', 'Adopt', 'ManualPowerOn'])
-    message: only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn. Use "Manual"
+  - expression: oldObject != null || !(object.spec.request.call in ['Schedule', 'Adopt', 'ManualPowerOn', 'WakeOnDemand',
+      'Maintenance'])
+    message: only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn, WakeOnDemand,
+      Maintenance. Use "Manual"
     reason: Forbidden
   - expression: oldObject != null || object.spec.request.call in ['Manual', 'IncreaseSize'] || variables.mayForce
     message: you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC

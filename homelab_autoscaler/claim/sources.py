@@ -98,6 +98,18 @@ MANUAL_POWER_ON: Final = ClaimSource(
     resets_attempts=True,
     manager_only=True,
 )
+WAKE_ON_DEMAND: Final = ClaimSource(
+    call=Call.WAKE_ON_DEMAND,
+    description="a pending pod",
+    protects_from_scale_down=True,
+    manager_only=True,
+)
+MAINTENANCE: Final = ClaimSource(
+    call=Call.MAINTENANCE,
+    description="a maintenance wake",
+    protects_from_scale_down=True,
+    manager_only=True,
+)
 SCALE_DOWNS: Final = tuple(
     ClaimSource(call=call, description="Cluster Autoscaler", never_powers_on=True, cancelled_first=True)
     for call in (Call.DELETE_NODES, Call.DECREASE_TARGET_SIZE)
@@ -108,7 +120,8 @@ Until it is deleted, such a claim keeps a running machine on.
 """
 
 SOURCES: Final = {
-    source.call: source for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL, MANUAL_POWER_ON, *SCALE_DOWNS)
+    source.call: source
+    for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL, MANUAL_POWER_ON, WAKE_ON_DEMAND, MAINTENANCE, *SCALE_DOWNS)
 }
 """Every source by its `Call`. Use it for records that store only the call, such as `status.lastClaim`."""
 

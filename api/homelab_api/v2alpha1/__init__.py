@@ -3,6 +3,7 @@
 Start reading with the modules `node` and `nodeclaim`. The terms are defined in docs/reference/glossary.md.
 """
 
+from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand
 from homelab_api.v2alpha1.enums import (
     STARTUP_FAILURE_REASONS,
     Call,
@@ -22,6 +23,7 @@ from homelab_api.v2alpha1.enums import (
     SlotPhase,
 )
 from homelab_api.v2alpha1.group import Drain, Group, GroupSpec, GroupStatus, NodeTemplate, OnDrainTimeout
+from homelab_api.v2alpha1.maintenance import Maintenance
 from homelab_api.v2alpha1.node import (
     Circuit,
     DisplayStatusChange,
@@ -45,6 +47,7 @@ from homelab_api.v2alpha1.nodeclaim import (
 from homelab_api.v2alpha1.nodereclaim import NodeReclaim, NodeReclaimSpec, NodeReclaimStatus
 from homelab_api.v2alpha1.pod import EnvVar, MinimalPodSpec, ResourceRequirements, Toleration, Volume
 from homelab_api.v2alpha1.power import SlotPower
+from homelab_api.v2alpha1.ups import NutServer, Ups
 
 __all__ = [
     "MAX_DRAIN_TIMEOUT",
@@ -64,6 +67,7 @@ __all__ = [
     "GroupSpec",
     "GroupStatus",
     "LastClaim",
+    "Maintenance",
     "MinimalPodSpec",
     "Node",
     "NodeClaim",
@@ -75,6 +79,7 @@ __all__ = [
     "NodeReclaimSpec",
     "NodeReclaimStatus",
     "NodeTemplate",
+    "NutServer",
     "OnDrainTimeout",
     "PowerState",
     "Pricing",
@@ -92,6 +97,9 @@ __all__ = [
     "SlotStatus",
     "SlotTransition",
     "Toleration",
+    "Ups",
     "Volume",
+    "WakeFor",
+    "WakeOnDemand",
     "Watts",
 ]

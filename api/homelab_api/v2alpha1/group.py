@@ -23,8 +23,11 @@ from homelab_api.schema import (
     Quantities,
     max_duration,
 )
+from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, ManagerOutage, Tariff
 from homelab_api.v2alpha1.enums import GroupHealth, NodeObjects
+from homelab_api.v2alpha1.maintenance import Maintenance
+from homelab_api.v2alpha1.ups import Ups
 
 DEFAULT_READINESS_TAINTS = (
     Taint(key="node.cilium.io/agent-not-ready", effect="NoSchedule"),
@@ -120,6 +123,12 @@ class GroupSpec(Spec):
     """Taints kept on every node of the pool while its claim is ready."""
     node_labels: Labels = Field(default_factory=dict)
     """Labels kept on every node of the pool."""
+    wake_on_demand: WakeOnDemand | None = None
+    """Power on machines for pending pods, and power off idle machines, without Cluster Autoscaler."""
+    ups: Ups | None = None
+    """Power off the machines during a power cut, and bring them back when power returns."""
+    maintenance: Maintenance | None = None
+    """Boot machines that have been off for a long time, one at a time."""
     min_size: Size = 0
     """Minimum number of machines that Cluster Autoscaler keeps requested."""
     max_size: Size | None = None

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
 spec:
   group: 5spot.finos.org
   names:
@@ -652,6 +652,8 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - WakeOnDemand
+                    - Maintenance
                     - DeleteNodes
                     - DecreaseTargetSize
                 required:
@@ -1486,6 +1488,8 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - WakeOnDemand
+                    - Maintenance
                     - DeleteNodes
                     - DecreaseTargetSize
                 required:

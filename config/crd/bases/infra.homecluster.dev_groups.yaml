@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
 spec:
   group: infra.homecluster.dev
   names:
@@ -241,6 +241,168 @@ spec:
                   messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'')
                     && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME,
                     such as example.com/rack'''
+              wakeOnDemand:
+                description: Power on machines for pending pods, and power off idle machines, without Cluster Autoscaler.
+                type: object
+                properties:
+                  pods:
+                    description: '`All` replaces Cluster Autoscaler for this pool. `Pinned` wakes only for pods
+                      that are tied to one machine.'
+                    type: string
+                    enum:
+                    - All
+                    - Pinned
+                    default: All
+                  idleTimeout:
+                    description: How long no pod must need a machine before it is powered off.
+                    x-kubernetes-int-or-string: true
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
+                        such as 90s or 12m10s'''
+                    - rule: type(self) != string || self.matches('[1-9]')
+                      message: 'must be greater than zero: omit the field to use the default'
+                      messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
+                        use the default'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('720h')
+                      message: 'too long: use at most 720h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
+                    default: 10m0s
+              ups:
+                description: Power off the machines during a power cut, and bring them back when power returns.
+                type: object
+                properties:
+                  nut:
+                    description: The UPS that supplies the machines.
+                    type: object
+                    properties:
+                      address:
+                        description: Host and port of `upsd`, for example `ups.lan:3493`. The installation must
+                          allow the address.
+                        type: string
+                        maxLength: 261
+                        minLength: 1
+                      name:
+                        description: Name of the UPS on the server.
+                        type: string
+                        maxLength: 64
+                        minLength: 1
+                      secretName:
+                        description: Secret with the keys `username` and `password`, if the server requires a login.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                          message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                            or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                            dashes and dots, with a letter or digit at each end'''
+                    required:
+                    - address
+                    - name
+                  shedAfter:
+                    description: Power off the machines after this time on battery. A low battery powers them off
+                      at once.
+                    x-kubernetes-int-or-string: true
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
+                        such as 90s or 12m10s'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'too long: use at most 24h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    default: 2m0s
+                  shedBelowCharge:
+                    description: Also power off the machines when the UPS is on battery and its charge is below
+                      this percentage.
+                    type: integer
+                    format: int64
+                    minimum: 0
+                    maximum: 100
+                  drainTimeout:
+                    description: How long pods have to leave a machine. Remaining pods are deleted, even past a
+                      PodDisruptionBudget.
+                    x-kubernetes-int-or-string: true
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
+                        such as 90s or 12m10s'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'too long: use at most 24h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    default: 30s
+                  resumeAfter:
+                    description: How long mains power must be back before the machines may start again.
+                    x-kubernetes-int-or-string: true
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
+                        such as 90s or 12m10s'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'too long: use at most 24h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    default: 5m0s
+                  resumeAboveCharge:
+                    description: Also wait until the charge has reached this percentage.
+                    type: integer
+                    format: int64
+                    minimum: 0
+                    maximum: 100
+                required:
+                - nut
+              maintenance:
+                description: Boot machines that have been off for a long time, one at a time.
+                type: object
+                properties:
+                  afterOff:
+                    description: How long a machine may stay off before it is booted.
+                    x-kubernetes-int-or-string: true
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
+                        such as 90s or 12m10s'''
+                    - rule: type(self) != string || self.matches('[1-9]')
+                      message: 'must be greater than zero: omit the field to use the default'
+                      messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
+                        use the default'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('87600h')
+                      message: 'too long: use at most 87600h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                    default: 336h0m0s
+                  duration:
+                    description: How long the machine stays on.
+                    x-kubernetes-int-or-string: true
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
+                        such as 90s or 12m10s'''
+                    - rule: type(self) != string || self.matches('[1-9]')
+                      message: 'must be greater than zero: omit the field to use the default'
+                      messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
+                        use the default'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'too long: use at most 24h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    default: 1h0m0s
               minSize:
                 description: Minimum number of machines that Cluster Autoscaler keeps requested.
                 type: integer

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
 spec:
   group: infra.homecluster.dev
   names:
@@ -99,6 +99,8 @@ spec:
                     - Schedule
                     - Adopt
                     - ManualPowerOn
+                    - WakeOnDemand
+                    - Maintenance
                     - DeleteNodes
                     - DecreaseTargetSize
                     x-kubernetes-validations:

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -161,6 +161,40 @@ spec:
                 ignoreDaemonSetsUtilization:
                   description: 'Exclude DaemonSet pods from the utilization.'
                   type: boolean
+                maintenance:
+                  description: 'Boot machines that have been off for a long time, one at a time.'
+                  properties:
+                    afterOff:
+                      default: '336h0m0s'
+                      description: 'How long a machine may stay off before it is booted.'
+                      maxLength: 32
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'must be greater than zero: omit the field to use the default'
+                          messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
+                          rule: 'type(self) != string || self.matches(''[1-9]'')'
+                        - message: 'too long: use at most 87600h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    duration:
+                      default: '1h0m0s'
+                      description: 'How long the machine stays on.'
+                      maxLength: 32
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'must be greater than zero: omit the field to use the default'
+                          messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
+                          rule: 'type(self) != string || self.matches(''[1-9]'')'
+                        - message: 'too long: use at most 24h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                  type: object
                 manualPowerOn:
                   description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
                   properties:
@@ -458,6 +492,112 @@ spec:
                         - effect
                       x-kubernetes-list-type: map
                   type: object
+                ups:
+                  description: 'Power off the machines during a power cut, and bring them back when power returns.'
+                  properties:
+                    drainTimeout:
+                      default: '30s'
+                      description: 'How long pods have to leave a machine. Remaining pods are deleted, even past a PodDisruptionBudget.'
+                      maxLength: 32
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'too long: use at most 24h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                    nut:
+                      description: 'The UPS that supplies the machines.'
+                      properties:
+                        address:
+                          description: 'Host and port of `upsd`, for example `ups.lan:3493`. The installation must allow the address.'
+                          maxLength: 261
+                          minLength: 1
+                          type: string
+                        name:
+                          description: 'Name of the UPS on the server.'
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        secretName:
+                          description: 'Secret with the keys `username` and `password`, if the server requires a login.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                              rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                      required:
+                        - address
+                        - name
+                      type: object
+                    resumeAboveCharge:
+                      description: 'Also wait until the charge has reached this percentage.'
+                      format: int64
+                      maximum: 100
+                      minimum: 0
+                      type: integer
+                    resumeAfter:
+                      default: '5m0s'
+                      description: 'How long mains power must be back before the machines may start again.'
+                      maxLength: 32
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'too long: use at most 24h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                    shedAfter:
+                      default: '2m0s'
+                      description: 'Power off the machines after this time on battery. A low battery powers them off at once.'
+                      maxLength: 32
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'too long: use at most 24h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                    shedBelowCharge:
+                      description: 'Also power off the machines when the UPS is on battery and its charge is below this percentage.'
+                      format: int64
+                      maximum: 100
+                      minimum: 0
+                      type: integer
+                  required:
+                    - nut
+                  type: object
+                wakeOnDemand:
+                  description: 'Power on machines for pending pods, and power off idle machines, without Cluster Autoscaler.'
+                  properties:
+                    idleTimeout:
+                      default: '10m0s'
+                      description: 'How long no pod must need a machine before it is powered off.'
+                      maxLength: 32
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'must be greater than zero: omit the field to use the default'
+                          messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
+                          rule: 'type(self) != string || self.matches(''[1-9]'')'
+                        - message: 'too long: use at most 720h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
+                    pods:
+                      default: All
+                      description: '`All` replaces Cluster Autoscaler for this pool. `Pinned` wakes only for pods that are tied to one machine.'
+                      enum:
+                        - All
+                        - Pinned
+                      type: string
+                  type: object
                 zeroOrMaxNodeScaling:
                   description: 'Cluster Autoscaler powers on either all machines of the pool or none.'
                   type: boolean
@@ -593,7 +733,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -735,6 +875,8 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - WakeOnDemand
+                        - Maintenance
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -994,7 +1136,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1178,7 +1320,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6347,7 +6489,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6607,7 +6749,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7147,6 +7289,8 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - WakeOnDemand
+                        - Maintenance
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -7946,6 +8090,8 @@ spec:
                         - Schedule
                         - Adopt
                         - ManualPowerOn
+                        - WakeOnDemand
+                        - Maintenance
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -8234,7 +8380,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '6'
+    homelab-autoscaler.dev/schema: '7'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

@@ -1,0 +1,1 @@
+"""Maintenance wake: boots machines that have been off for a long time."""

@@ -1,0 +1,1 @@
+"""UPS shedding: powers off a pool during a power cut, and restores its claims afterwards."""
