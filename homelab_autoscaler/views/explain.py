@@ -1,20 +1,16 @@
 """Explains why a machine is on or off, what happens next, and what the user can do.
 
-The `explain` command and the web UI show the result. There is one explanation for slots, and one for Cluster API
-("capi") machines, which have no slot. `explain_details` adds the internals.
+The `explain` command and the web UI show the result. `explain_details` adds the internals.
 """
 
 from __future__ import annotations
 
-import json
-import shlex
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import Severity, sanitize_message
-from homelab_api.fivespot.v1beta1 import MachineCondition, enabled_patch
-from homelab_api.meta import format_duration, format_time
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import (
     Call,
     ClaimCondition,
@@ -43,20 +39,19 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     effective_drain_spec,
 )
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
-from homelab_autoscaler.views.models import Action, Deadline, Explanation, Line
+from homelab_autoscaler.views.models import Action, Deadline, Explanation
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
+from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterator
 
-    from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.meta import Condition, JsonObject, KubeObject
+    from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
     from homelab_autoscaler.settings import Settings
@@ -64,34 +59,6 @@ if TYPE_CHECKING:
 _NO_HEARTBEAT_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.POWERING_OFF, DisplayStatus.UNKNOWN})
 _RELEASED_STATUSES: Final = frozenset({DisplayStatus.SCALING_DOWN, DisplayStatus.DRAINING, DisplayStatus.KEPT_ON})
 _CONFIG_ERRORS: Final = frozenset({SlotCondition.UNKNOWN_GROUP, SlotCondition.INVALID_SLOT})
-
-
-@dataclass(frozen=True, slots=True)
-class CommandBuilder:
-    """Builds the commands that an explanation suggests.
-
-    Attributes:
-        program: How the user runs this program.
-        flags: The flags that select the cluster. kubectl accepts them too.
-        namespace: The `--namespace` to give to this program, or None to let it search.
-    """
-
-    program: str = "homelab-autoscaler"
-    flags: tuple[str, ...] = ()
-    namespace: str | None = None
-
-    def own(self, *arguments: str) -> str:
-        """Return a command of this program."""
-        namespace_flag = ("-n", self.namespace) if self.namespace else ()
-        return f"{self.program} {shlex.join([*arguments, *namespace_flag, *self.flags])}"
-
-    def kubectl(self, *arguments: str) -> str:
-        """Return a kubectl command."""
-        return shlex.join(["kubectl", *arguments, *self.flags])
-
-    def kubectl_on(self, verb: str, obj: KubeObject, *arguments: str) -> str:
-        """Return a kubectl command for a namespaced object."""
-        return self.kubectl(verb, obj.resource.group_resource, obj.name, "-n", obj.namespace, *arguments)
 
 
 def explain_slot(
@@ -120,7 +87,7 @@ def explain_slot(
         name=snapshot.slot.name,
         status=status,
         summary=summary,
-        conditions=tuple(line for line in _condition_lines(_abnormal_conditions(snapshot)) if line.text not in summary),
+        conditions=tuple(line for line in condition_lines(_abnormal_conditions(snapshot)) if line.text not in summary),
         next=_next_step_for_owner(snapshot, status) or _next_step(snapshot, status, closed_schedule),
         deadlines=tuple(_deadlines(snapshot, status, settings)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
@@ -136,7 +103,7 @@ def _explain_takeover(
         namespace=slot.namespace,
         name=slot.name,
         status=DisplayStatus.UNMANAGED,
-        summary=_sentence(takeover_wait(slot) or "the slot is not taken over from the previous operator yet"),
+        summary=sentence(takeover_wait(slot) or "the slot is not taken over from the previous operator yet"),
         conditions=(),
         next="The machine is not powered on or off until its slot is taken over.",
         deadlines=(),
@@ -153,14 +120,6 @@ def _current_status(snapshot: SlotSnapshot, settings: Settings) -> DisplayStatus
     return reported if reported and {reported, computed} <= _NO_HEARTBEAT_STATUSES else computed
 
 
-def _sentence(text: str) -> str:
-    """Return a message as a sentence. A name or field at its start, such as `spec.paused`, keeps its case."""
-    first_word, space, rest = text.removesuffix(".").partition(" ")
-    if first_word.isalpha() and first_word.islower():
-        first_word = first_word.capitalize()
-    return text and f"{first_word}{space}{rest}."
-
-
 def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) -> str:
     """Return one or two sentences about what the machine is doing, and why."""
     claim, reclaim = snapshot.owning_claim, snapshot.reclaim
@@ -170,9 +129,9 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
         is_off = status is DisplayStatus.BOOTING or snapshot.power is PowerState.OFF
         requested = "it has a claim" if is_off or is_restored else "it was already running when its pool adopted it"
     unclaimed = _why_unclaimed(snapshot)
-    blocker = _sentence(blocking_message(snapshot, settings))
+    blocker = sentence(blocking_message(snapshot, settings))
     is_on = snapshot.power is PowerState.ON
-    not_ready = _sentence((snapshot.unusable_reason or "") if is_on else wording.describe_power(snapshot))
+    not_ready = sentence((snapshot.unusable_reason or "") if is_on else wording.describe_power(snapshot))
     reclaim_reason = f" ({sanitize_message(reclaim.spec.reason)})" if reclaim and reclaim.spec.reason else ""
     config_errors = (entry.message for entry in snapshot.slot.status.conditions if entry.type in _CONFIG_ERRORS)
     config_error = next(config_errors, snapshot.unsupported_spec or "it does not belong to a pool")
@@ -192,7 +151,7 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
         DisplayStatus.POWERING_OFF: f"is being powered off because {unclaimed}.",
         DisplayStatus.KEPT_ON: f"stays on although {unclaimed}. {blocker}",
         DisplayStatus.RECLAIMED: f"is out of the cluster because its owner has reclaimed it{reclaim_reason}.",
-        DisplayStatus.UNMANAGED: f"is not managed by the operator. {_sentence(config_error)}",
+        DisplayStatus.UNMANAGED: f"is not managed by the operator. {sentence(config_error)}",
         DisplayStatus.UNKNOWN: f"may be on or off. It has no heartbeat, and no shutdown was confirmed. {blocker}",
     }
     return f"{snapshot.slot.name} {predicates[status]}".strip()
@@ -210,7 +169,7 @@ def _why_unclaimed(snapshot: SlotSnapshot) -> str:
 def _describe_boot(snapshot: SlotSnapshot) -> str:
     if snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP):
         return "Its startup Job has not finished yet."
-    return _sentence(snapshot.unusable_reason or "") if snapshot.node else "Its node has not joined the cluster yet."
+    return sentence(snapshot.unusable_reason or "") if snapshot.node else "Its node has not joined the cluster yet."
 
 
 def _next_step_for_owner(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
@@ -240,7 +199,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
         stays_off = f"It stays off and is not offered for new claims, because {cordon.message}."
     elif closed_schedule is not None:
-        stays_off = _sentence(closed_schedule.message)
+        stays_off = sentence(closed_schedule.message)
     stays_on = _describe_end_of_claim(snapshot)
     becomes_ready = "It becomes Ready as soon as its node can accept pods."
     is_running = snapshot.power is PowerState.ON or found_machine_running(snapshot)
@@ -411,65 +370,3 @@ def _abnormal_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     return [
         entry for entry in conditions if entry.reason != FreezeCause.FROZEN and entry.type != ClaimCondition.NO_DEADLINE
     ]
-
-
-def _condition_lines(conditions: Iterable[Condition]) -> tuple[Line, ...]:
-    """Return one line per message, because a slot and its claim often report the same condition."""
-    reasons = {_sentence(entry.message or entry.type): entry.reason for entry in conditions}
-    return tuple(Line(reason, message) for message, reason in reasons.items())
-
-
-def explain_capi_machine(machine: ScheduledMachine, commands: CommandBuilder) -> Explanation:
-    """Explain why a Cluster API machine is in or out of the cluster, and what the user can do.
-
-    Only the ScheduledMachine is used, so the user needs no permissions for Cluster API resources.
-    """
-    status, reclaim, workload = machine.status, machine.status.reclaim, machine.status.workload_cluster
-    schedule_messages = (entry.message for entry in status.conditions if entry.type == MachineCondition.SCHEDULED)
-    next_step = _sentence(next(schedule_messages, "the machine follows its schedule"))
-    if status.phase is None:
-        summary = "has not been reconciled by the operator."
-        next_step = "Nothing happens until the operator runs with the Helm value clusterAPI.enabled=true."
-    elif reclaim is not None and is_capi_reclaimed(machine):
-        since = f" at {format_time(reclaim.handled_at)}" if reclaim.handled_at else ""
-        how = " manually" if reclaim.by_hand else ""
-        summary = f"was reclaimed{how}{since}: {reclaim.reason}"
-        next_step = "It stays out of the cluster until it is returned."
-    else:
-        summary = f"is {status.phase}. {_sentence(status.message)}"
-    if machine.deleting:
-        next_step = "The ScheduledMachine is being deleted. It disappears once its Cluster API objects are gone."
-    elif status.phase and status.observed_generation != machine.metadata.generation:
-        next_step = "The operator has not processed the latest change of the spec yet."
-    abnormal = (entry for entry in status.conditions if MachineCondition.severity(entry) is not Severity.NORMAL)
-    return Explanation(
-        namespace=machine.namespace,
-        name=machine.name,
-        status=status.phase,
-        summary=sanitize_message(f"{machine.name} {summary}"),
-        conditions=tuple(replace(line, text=sanitize_message(line.text)) for line in _condition_lines(abnormal)),
-        next=sanitize_message(next_step),
-        deadlines=(),
-        actions=() if machine.deleting else (_capi_action(machine, commands),),
-        details=(
-            Line("Cluster", sanitize_message(machine.spec.cluster_name or "unknown")),
-            *([Line("Kubeconfig", sanitize_message(f"Secret {workload.secret_name}"))] if workload else []),
-            Line("Node", sanitize_message(status.node_ref.name) if status.node_ref else "none"),
-        ),
-    )
-
-
-def _capi_action(machine: ScheduledMachine, commands: CommandBuilder) -> Action:
-    def patch(body: JsonObject) -> str:
-        return commands.kubectl_on("patch", machine, "--type=merge", "-p", json.dumps(body, separators=(",", ":")))
-
-    if machine.status.phase is None:
-        return Action("Check the installation", commands.own("doctor"))
-    if machine.spec.kill_switch:
-        return Action("Turn off the kill switch", patch({"spec": {"killSwitch": False}}))
-    if is_capi_reclaimed(machine):
-        return Action("Return the machine when its owner has finished", commands.own("return", f"sm/{machine.name}"))
-    if not machine.spec.is_enabled:
-        return Action("Enable the schedule", patch(enabled_patch(machine.spec.disabled_fields, enabled=True)))
-    flags = "--extend" if machine.spec.schedule.is_reference else "--extend or --skip"
-    return Action(f"Show the schedule. Add {flags} to change it once", commands.own("schedule", machine.name))

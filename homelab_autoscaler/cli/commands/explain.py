@@ -30,8 +30,10 @@ from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
-from homelab_autoscaler.views.explain import CommandBuilder, explain_capi_machine, explain_slot
+from homelab_autoscaler.views.explain import explain_slot
+from homelab_autoscaler.views.explain_capi import explain_capi_machine
 from homelab_autoscaler.views.models import Explanation
+from homelab_autoscaler.views.text import CommandBuilder
 
 if TYPE_CHECKING:
     from datetime import datetime

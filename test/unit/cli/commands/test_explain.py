@@ -7,7 +7,8 @@ from homelab_api.meta import format_time
 from homelab_autoscaler.cli.commands.explain import format_explanation
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
-from homelab_autoscaler.views.explain import CommandBuilder, explain_slot
+from homelab_autoscaler.views.explain import explain_slot
+from homelab_autoscaler.views.text import CommandBuilder
 
 
 def deadline_lines(snapshot, settings):

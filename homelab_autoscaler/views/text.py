@@ -1,0 +1,56 @@
+"""Builds the sentences and suggested commands that all explanations use."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.views.models import Line
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.meta import Condition, KubeObject
+
+
+@dataclass(frozen=True, slots=True)
+class CommandBuilder:
+    """Builds the commands that an explanation suggests.
+
+    Attributes:
+        program: How the user runs this program.
+        flags: The flags that select the cluster. kubectl accepts them too.
+        namespace: The `--namespace` to give to this program, or None to let it search.
+    """
+
+    program: str = "homelab-autoscaler"
+    flags: tuple[str, ...] = ()
+    namespace: str | None = None
+
+    def own(self, *arguments: str) -> str:
+        """Return a command of this program."""
+        namespace_flag = ("-n", self.namespace) if self.namespace else ()
+        return f"{self.program} {shlex.join([*arguments, *namespace_flag, *self.flags])}"
+
+    def kubectl(self, *arguments: str) -> str:
+        """Return a kubectl command."""
+        return shlex.join(["kubectl", *arguments, *self.flags])
+
+    def kubectl_on(self, verb: str, obj: KubeObject, *arguments: str) -> str:
+        """Return a kubectl command for a namespaced object."""
+        return self.kubectl(verb, obj.resource.group_resource, obj.name, "-n", obj.namespace, *arguments)
+
+
+def sentence(text: str) -> str:
+    """Return a message as a sentence. A name or field at its start, such as `spec.paused`, keeps its case."""
+    first_word, space, rest = text.removesuffix(".").partition(" ")
+    if first_word.isalpha() and first_word.islower():
+        first_word = first_word.capitalize()
+    return text and f"{first_word}{space}{rest}."
+
+
+def condition_lines(conditions: Iterable[Condition]) -> tuple[Line, ...]:
+    """Return one line per message, because a slot and its claim often report the same condition."""
+    reasons = {sentence(entry.message or entry.type): entry.reason for entry in conditions}
+    return tuple(Line(reason, message) for message, reason in reasons.items())
