@@ -161,7 +161,7 @@ test-cluster: $(TEST_ENV) ## Run the end-to-end tests on the sandbox or your own
 	@$(BIN)/python -m pytest -v --tb=short -m 'cluster and not kubelet' -p no:randomly test/e2e/cluster $(ARGS)
 
 # Network tools and real servers for the power driver tests.
-SERVERS := curl dropbear-bin gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light openipmi openssh-server openssl procps snmp snmpd sudo
+SERVERS := curl dropbear-bin gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps snmp snmpd sudo
 TALOS := $(abspath $(VENV))/talos
 
 .PHONY: servers

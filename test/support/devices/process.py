@@ -38,12 +38,12 @@ class ServerProcess:
         self._process.wait(_TIMEOUT)
 
 
-def tcp_ready(port):
+def tcp_ready(port, host="127.0.0.1"):
     """Return a readiness check for a TCP port."""
 
     def ready():
         with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", port)) == 0
+            return probe.connect_ex((host, port)) == 0
 
     return ready
 
