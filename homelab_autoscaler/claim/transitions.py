@@ -35,6 +35,7 @@ RELEASE_REASONS: Final = frozenset(
         Reason.SCHEDULE_ENDED,
         Reason.KILL_SWITCH,
         Reason.EXPIRED,
+        Reason.IDLE,
     }
 )
 """The reasons with which a source can release a claim. See `ClaimFactory.release`."""

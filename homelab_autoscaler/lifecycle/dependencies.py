@@ -88,6 +88,16 @@ class ScheduleLookup(Protocol):
         """Return why a schedule releases this claim, or a new one for None. "" if none does."""
 
 
+class SuccessorLookup(Protocol):
+    """Lets a claim source take over a running machine whose claim ends. See `lifecycle/handover.py`."""
+
+    def __call__(self, snapshot: SlotSnapshot, /, *, uncached: bool) -> ClaimRequest | None:
+        """Return the claim with which the source requests the machine now, or None. This must not write.
+
+        `uncached` is set before a step that cannot be undone, such as an eviction.
+        """
+
+
 class Dependencies:
     """The objects that a manager creates once and passes to every lifecycle function.
 
@@ -95,6 +105,7 @@ class Dependencies:
 
     Attributes:
         started_at: When this manager started.
+        successor_lookups: The sources that may take over a machine, in order. A source adds itself in its `setup`.
         slots: Lists slots from the cache. `claims` and `nodes` do the same for NodeClaims and Kubernetes Nodes.
         denials: Tracks the requests that the API server denies, so that they can be reported.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `evictor` and `drainer`.
@@ -119,6 +130,7 @@ class Dependencies:
         self.client, self.cache, self.clock, self.recorder = client, cache, clock, recorder
         self.settings, self.schedules, self.watch_namespace = settings, schedules, options.namespace
         self.started_at = clock.now()
+        self.successor_lookups: list[SuccessorLookup] = []
         self.slots, self.claims, self.nodes = cache.lister(Node), cache.lister(NodeClaim), cache.lister(CoreNode)
         self.protection = NodeProtection(
             allowed_nodes=options.allowed_nodes,

@@ -100,8 +100,8 @@ class OperatorState:
         """Return a conflict over a power device that forbids the operation, or None."""
         return None
 
-    def schedule_request(self, _snapshot: SlotSnapshot, /) -> ClaimRequest | None:
-        """Return the claim with which a schedule requests the machine now, or None."""
+    def successor_request(self, _snapshot: SlotSnapshot, /) -> ClaimRequest | None:
+        """Return the claim with which a schedule or another source requests the machine now, or None."""
         return None
 
     def schedule_objection(self, _snapshot: SlotSnapshot, _claim: NodeClaim | None, /) -> str:

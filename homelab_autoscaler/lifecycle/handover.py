@@ -1,6 +1,6 @@
 """Decides which claim follows a slot's last one, so that a machine that is still requested is not powered off.
 
-When a claim ends while a schedule or a manual request wants the machine, that source gets a *successor* claim. The
+When a claim ends while a source, such as a schedule, wants the machine, that source gets a *successor* claim. The
 shutdown guard `still_requested` keeps the machine on until the successor exists. From then on, the usual rules for two
 claims apply: the predecessor fails as Superseded, the drain is aborted, and the successor takes over the finalizer and
 the pending shutdown. The successor is the only write, so a crash cannot leave a handover half done.
@@ -45,8 +45,8 @@ def find_manual_request(snapshot: SlotSnapshot, operator: OperatorState) -> Node
 def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> ClaimRequest | None:
     """Return the claim that follows the owning claim, or None if the machine is to be shut down when that claim ends.
 
-    Only sources that the operator can ask are considered. The `claim` command and Cluster Autoscaler create their own
-    successors.
+    A manual request comes first, then the schedule, then `Dependencies.successor_lookups`. The `claim` command and
+    Cluster Autoscaler create their own successors.
     """
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
     is_withheld = slot.deleting or names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations
@@ -59,7 +59,7 @@ def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> C
             key: value for key, value in manual.metadata.annotations.items() if key == ANNOTATION_OUTSIDE_WINDOW
         }
         return ClaimRequest(MANUAL, manual.spec.max_node_provision_time, annotations=annotations)
-    return None if slot.spec.paused else operator.schedule_request(snapshot)
+    return None if slot.spec.paused else operator.successor_request(snapshot)
 
 
 def successor_due_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:

@@ -37,7 +37,7 @@ class RunningOperatorState(OperatorState):
 
     Args:
         deps: The lifecycle's dependencies.
-        uncached: Ask the API server instead of the caches about other startups and other slots.
+        uncached: Ask the API server instead of the caches about other startups, other slots and pods.
     """
 
     def __init__(self, deps: Dependencies, *, uncached: bool = False) -> None:
@@ -73,9 +73,10 @@ class RunningOperatorState(OperatorState):
                 return conflict
         return find_former_conflict(slot) if operation is Operation.SHUTDOWN_NODE else None
 
-    def schedule_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
-        """Evaluate the snapshot's schedules."""
-        return self._deps.schedules.due_request(snapshot)
+    def successor_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
+        """Ask the snapshot's schedule, and then each of the other sources."""
+        others = (lookup(snapshot, uncached=self._uncached) for lookup in self._deps.successor_lookups)
+        return self._deps.schedules.due_request(snapshot) or next(filter(None, others), None)
 
     def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim | None, /) -> str:
         """Evaluate the snapshot's schedules."""

@@ -211,6 +211,7 @@ class Reason(StrEnum):
     SCHEDULE_ENDED = "ScheduleEnded"
     KILL_SWITCH = "KillSwitch"
     EXPIRED = "Expired"
+    IDLE = "Idle"
     ABANDONED = "Abandoned"
 
 
@@ -233,6 +234,8 @@ class ClaimCondition(ConditionType):
     MACHINE_COMMITTED = "MachineCommitted", Polarity.NEUTRAL
     MACHINE_OBSERVED_OFF = "MachineObservedOff", Polarity.NEUTRAL, "NoHeartbeat"
     NO_DEADLINE = "NoDeadline", Polarity.NOTICE_IF_TRUE
+    IDLE = "Idle", Polarity.NEUTRAL
+    """Whether wake on demand could release the machine. If False, the message names what keeps the machine on."""
     KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
     POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
     NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE

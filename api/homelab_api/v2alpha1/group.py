@@ -23,7 +23,7 @@ from homelab_api.schema import (
     Quantities,
     max_duration,
 )
-from homelab_api.v2alpha1.demand import WakeOnDemand
+from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, ManagerOutage, Tariff
 from homelab_api.v2alpha1.enums import GroupHealth, NodeObjects
 from homelab_api.v2alpha1.maintenance import Maintenance
@@ -193,3 +193,8 @@ class Group(TolerantObject):
     """Scaling options and node settings of the pool."""
     status: GroupStatus = Field(default_factory=GroupStatus)
     """Observed state of the pool."""
+
+    @property
+    def uses_cluster_autoscaler(self) -> bool:
+        """Whether the pool is offered to Cluster Autoscaler. With `wakeOnDemand.pods: All`, it is not."""
+        return self.spec.wake_on_demand is None or self.spec.wake_on_demand.pods is not WakeFor.ALL

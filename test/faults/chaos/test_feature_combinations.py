@@ -38,7 +38,7 @@ def ignore_owner_when_claim_ends(monkeypatch):
 
 def never_hand_over_to_schedule(monkeypatch):
     monkeypatch.setattr(SlotSnapshot, "must_postpone_release", lambda *_: False)
-    monkeypatch.setattr(RunningOperatorState, "schedule_request", lambda *_: None)
+    monkeypatch.setattr(RunningOperatorState, "successor_request", lambda *_: None)
 
 
 def skip_adoption_in_freeze(monkeypatch):
