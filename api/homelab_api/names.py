@@ -81,6 +81,8 @@ ANNOTATION_FREEZE: Final = f"{GROUP}/freeze"
 The value is an RFC 3339 end time, or JSON with `until`, `since` and `reason`. An invalid value freezes the pool until
 it is corrected or removed.
 """
+ANNOTATION_UPS_RESUME: Final = f"{GROUP}/ups-resume"
+"""On a Group, set to its `status.ups.unreachableSince`: end the power cut although the UPS cannot be read."""
 
 # Annotations on slots and NodeReclaims
 ANNOTATION_LOCK: Final = f"{OPERATOR_DOMAIN}/operation-lock"
@@ -142,7 +144,10 @@ ANNOTATION_MIGRATED: Final = f"{GROUP}/migrated"
 """Set by `manifests migrate`, so that a new slot or claim is taken over. On a claim, the value is its earlier phase."""
 ANNOTATION_MANUAL_REQUEST: Final = f"{GROUP}/manual-request"
 """The UID of a manual claim without an end. If that claim fails, the operator claims the machine again."""
+ANNOTATION_SHED_CLAIM: Final = f"{GROUP}/shed-claim"
+"""On a slot, JSON: the claim that is created again after a power cut. Remove it to leave the machine off."""
 OPERATOR_ONLY_ANNOTATIONS: Final = (
+    ANNOTATION_SHED_CLAIM,
     ANNOTATION_MANUAL_REQUEST,
     ANNOTATION_REMEMBERED_NODE,
     ANNOTATION_POWERED_ON,

@@ -12,6 +12,7 @@ from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
+from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -28,6 +29,7 @@ class ObstacleKind(StrEnum):
 
     DELETING = "leaving"
     RECLAIMED = "held"
+    POWER_CUT = "power cut"
     CLAIMED = "claimed"
     POWER_CYCLE_TEST = "power test"
     PAUSED = "paused"
@@ -92,6 +94,9 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.DELETING, "it is being deleted")
     if inputs.reclaimed:
         yield Obstacle(ObstacleKind.RECLAIMED, "it is reclaimed by its owner")
+    # Until the pool is shed, a running machine can still be handed over.
+    if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or observed_power(inputs.node) is PowerState.OFF):
+        yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )

@@ -34,6 +34,7 @@ RELEASE_REASONS: Final = frozenset(
         Reason.DELETED_BY_HAND,
         Reason.SCHEDULE_ENDED,
         Reason.KILL_SWITCH,
+        Reason.UPS_SHED,
         Reason.EXPIRED,
         Reason.IDLE,
     }

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.ups.reading import UpsReader
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,6 +50,7 @@ class ControllerOptions(LifecycleOptions):
         startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
             Cluster Autoscaler's `--startup-taint` flags, and "" otherwise. None if the flags are unknown.
         prometheus_servers: The servers that PrometheusSpotSchedules may query, by name.
+        ups_reader: Reads the UPS of each pool. Without one, every UPS is unreachable.
     """
 
     pod_policy: PodPolicy = field(default_factory=PodPolicy)
@@ -60,6 +62,7 @@ class ControllerOptions(LifecycleOptions):
     autoscaler_calls: AutoscalerCallTracker | None = None
     startup_taint_warning: Callable[[Group], str] | None = None
     prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
+    ups_reader: UpsReader | None = None
 
     @property
     def schedule_namespace(self) -> str | None:

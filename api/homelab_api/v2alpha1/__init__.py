@@ -47,7 +47,7 @@ from homelab_api.v2alpha1.nodeclaim import (
 from homelab_api.v2alpha1.nodereclaim import NodeReclaim, NodeReclaimSpec, NodeReclaimStatus
 from homelab_api.v2alpha1.pod import EnvVar, MinimalPodSpec, ResourceRequirements, Toleration, Volume
 from homelab_api.v2alpha1.power import SlotPower
-from homelab_api.v2alpha1.ups import NutServer, Ups
+from homelab_api.v2alpha1.ups import NutServer, Ups, UpsState, UpsStatus
 
 __all__ = [
     "MAX_DRAIN_TIMEOUT",
@@ -98,6 +98,8 @@ __all__ = [
     "SlotTransition",
     "Toleration",
     "Ups",
+    "UpsState",
+    "UpsStatus",
     "Volume",
     "WakeFor",
     "WakeOnDemand",

@@ -210,6 +210,7 @@ class Reason(StrEnum):
     DELETED_BY_HAND = "DeletedByHand"
     SCHEDULE_ENDED = "ScheduleEnded"
     KILL_SWITCH = "KillSwitch"
+    UPS_SHED = "UpsShed"
     EXPIRED = "Expired"
     IDLE = "Idle"
     ABANDONED = "Abandoned"
@@ -303,6 +304,9 @@ class GroupCondition(ConditionType):
     STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown", Polarity.PROBLEM_IF_TRUE
     AUTOSCALER_CONNECTED = "AutoscalerConnected", Polarity.NEUTRAL
     FROZEN = "Frozen", Polarity.NOTICE_IF_TRUE, "FreezeUnreadable", "NewerSchema"
+    POWER_CUT = "PowerCut", Polarity.NOTICE_IF_TRUE
+    UPS_UNREACHABLE = "UpsUnreachable", Polarity.PROBLEM_IF_TRUE
+    UPS_BLOCKED = "UpsBlocked", Polarity.PROBLEM_IF_TRUE
 
 
 class ReclaimCondition(ConditionType):

@@ -27,7 +27,7 @@ from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, ManagerOutage, Tariff
 from homelab_api.v2alpha1.enums import GroupHealth, NodeObjects
 from homelab_api.v2alpha1.maintenance import Maintenance
-from homelab_api.v2alpha1.ups import Ups
+from homelab_api.v2alpha1.ups import Ups, UpsStatus
 
 DEFAULT_READINESS_TAINTS = (
     Taint(key="node.cilium.io/agent-not-ready", effect="NoSchedule"),
@@ -174,6 +174,8 @@ class GroupStatus(KubeModel):
         None
     )
     """Recent periods when the operator was not running. The energy report counts them as unknown."""
+    ups: UpsStatus | None = None
+    """State of the UPS, if `spec.ups` is set."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the pool."""
     observed_generation: int | None = None

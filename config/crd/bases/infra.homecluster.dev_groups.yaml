@@ -722,6 +722,35 @@ spec:
                   - until
                 x-kubernetes-list-type: atomic
                 maxItems: 32
+              ups:
+                description: State of the UPS, if `spec.ups` is set.
+                type: object
+                properties:
+                  state:
+                    description: What the pool does because of its UPS.
+                    type: string
+                    enum:
+                    - Unknown
+                    - Mains
+                    - OnBattery
+                    - Shedding
+                    - Recovering
+                  since:
+                    description: When the state began.
+                    type: string
+                    format: date-time
+                    maxLength: 64
+                  charge:
+                    description: Last known charge in percent. In the state `Mains`, it is updated in steps of 5.
+                    type: integer
+                    format: int64
+                    minimum: 0
+                    maximum: 100
+                  unreachableSince:
+                    description: Since when the UPS cannot be read. Absent while it can.
+                    type: string
+                    format: date-time
+                    maxLength: 64
               conditions:
                 description: Conditions of the pool.
                 type: array

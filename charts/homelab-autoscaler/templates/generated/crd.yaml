@@ -714,6 +714,35 @@ spec:
                   description: 'Number of requested machines, which is Cluster Autoscaler''s target size.'
                   format: int64
                   type: integer
+                ups:
+                  description: 'State of the UPS, if `spec.ups` is set.'
+                  properties:
+                    charge:
+                      description: 'Last known charge in percent. In the state `Mains`, it is updated in steps of 5.'
+                      format: int64
+                      maximum: 100
+                      minimum: 0
+                      type: integer
+                    since:
+                      description: 'When the state began.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    state:
+                      description: 'What the pool does because of its UPS.'
+                      enum:
+                        - Unknown
+                        - Mains
+                        - OnBattery
+                        - Shedding
+                        - Recovering
+                      type: string
+                    unreachableSince:
+                      description: 'Since when the UPS cannot be read. Absent while it can.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                  type: object
               type: object
           required:
             - spec

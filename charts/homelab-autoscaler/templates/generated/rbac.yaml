@@ -1697,6 +1697,9 @@ spec:
           - nodes
         scope: '*'
   validations:
+    - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim'' in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request'' in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/manual-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden

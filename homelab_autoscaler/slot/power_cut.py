@@ -1,0 +1,55 @@
+"""Power cuts: periods in which a pool's UPS is on battery, or the pool waits to resume afterwards.
+
+The UPS controller stores the state in the Group's status, and everything else reads it from there. See
+docs/design/ups.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import UpsState
+
+if TYPE_CHECKING:
+    from datetime import datetime, timedelta
+
+    from homelab_api.v2alpha1 import Group
+
+_MESSAGES: Final = {
+    UpsState.ON_BATTERY: "the UPS of pool {pool} is on battery, so no machine is powered on",
+    UpsState.SHEDDING: "the UPS of pool {pool} is running out of power, so its machines stay off until power is back",
+    UpsState.RECOVERING: "pool {pool} is recovering from a power cut, so no machine is powered on yet",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class PowerCut:
+    """A power cut that keeps a pool's machines from being powered on.
+
+    Attributes:
+        state: OnBattery, Shedding or Recovering.
+        message: The explanation for users.
+        since: When the state began.
+        drain_timeout: The pool's `ups.drainTimeout`.
+    """
+
+    state: UpsState
+    message: str
+    since: datetime | None
+    drain_timeout: timedelta
+
+    @property
+    def forbids_claims(self) -> bool:
+        """Whether the pool was shed and has not resumed. Before that, a new claim only has to wait."""
+        return self.state is not UpsState.ON_BATTERY
+
+
+def find_power_cut(group: Group | None) -> PowerCut | None:
+    """Return the power cut that affects the pool, or None. Removing `spec.ups` ends it."""
+    if group is None or group.spec.ups is None or (status := group.status.ups) is None:
+        return None
+    if status.state not in _MESSAGES:
+        return None
+    message = _MESSAGES[status.state].format(pool=group.name)
+    return PowerCut(status.state, message, status.since, group.spec.ups.drain_timeout)

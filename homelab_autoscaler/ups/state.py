@@ -1,0 +1,100 @@
+"""The state machine of a pool's UPS, as pure functions. See docs/design/ups.md."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import UpsState, UpsStatus
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.ups.reading import ReadFailure
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Group, Ups
+    from homelab_autoscaler.ups.reading import Reading
+
+_FULL: Final = 100
+_CHARGE_STEP: Final = 5
+"""On mains power, a smaller change of the charge is not worth a status write."""
+
+
+def next_status(group: Group, result: Reading | ReadFailure, now: datetime) -> UpsStatus:
+    """Return the `status.ups` that follows from the latest result. The Group must have `spec.ups`."""
+    spec, now = group.spec.ups, now.replace(microsecond=0)
+    assert spec is not None
+    status = group.status.ups or UpsStatus()
+    if status.since is None or status.since > now:  # The clock was set back.
+        status = status.model_copy(update={"since": now})
+    if isinstance(result, ReadFailure):
+        status = status.model_copy(update={"unreachable_since": status.unreachable_since or now})
+        if _is_resume_requested(group):
+            return _enter(status, UpsState.UNKNOWN, now)
+        return _enter(status, UpsState.SHEDDING, now) if _has_passed(sheds_at(spec, status), now) else status
+    status = _enter(status, _state_for(spec, status.state, result), now)
+    if _has_passed(sheds_at(spec, status), now):
+        status = _enter(status, UpsState.SHEDDING, now)
+    elif _has_passed(resumes_at(spec, status), now) and _is_charged(spec, result):
+        status = _enter(status, UpsState.MAINS, now)
+    charge = _charge_to_store(group.status.ups, status.state, result.charge)
+    return status.model_copy(update={"charge": charge, "unreachable_since": None})
+
+
+def sheds_at(spec: Ups, status: UpsStatus) -> datetime | None:
+    """Return when a pool on battery is shed at the latest, or None in any other state."""
+    return status.since + spec.shed_after if status.state is UpsState.ON_BATTERY and status.since else None
+
+
+def resumes_at(spec: Ups, status: UpsStatus) -> datetime | None:
+    """Return when a recovering pool resumes at the earliest, or None in any other state."""
+    return status.since + spec.resume_after if status.state is UpsState.RECOVERING and status.since else None
+
+
+def resume_annotation(group: Group) -> dict[str, str] | None:
+    """Return the Group annotation that ends the power cut, or None unless there is one and the UPS is unreachable.
+
+    The value identifies this loss of contact, so an annotation that is left behind has no effect on a later one.
+    """
+    since = group.status.ups.unreachable_since if group.status.ups and find_power_cut(group) else None
+    return {names.ANNOTATION_UPS_RESUME: format_time(since)} if since else None
+
+
+def _is_resume_requested(group: Group) -> bool:
+    requested = annotation_values.read_time(group.metadata.annotations.get(names.ANNOTATION_UPS_RESUME))
+    return requested is not None and group.status.ups is not None and requested == group.status.ups.unreachable_since
+
+
+def _state_for(spec: Ups, previous: UpsState, reading: Reading) -> UpsState:
+    """Return the state that the reading causes, without the timers."""
+    was_shed = previous in {UpsState.SHEDDING, UpsState.RECOVERING}
+    if reading.forced_shutdown:
+        return UpsState.SHEDDING
+    if not reading.on_battery:
+        return UpsState.RECOVERING if was_shed else UpsState.MAINS
+    is_low = reading.low_battery or _is_below(reading.charge, spec.shed_below_charge)
+    return UpsState.SHEDDING if was_shed or is_low else UpsState.ON_BATTERY
+
+
+def _is_charged(spec: Ups, reading: Reading) -> bool:
+    return not reading.low_battery and not _is_below(reading.charge, spec.resume_above_charge)
+
+
+def _is_below(charge: int | None, threshold: int | None) -> bool:
+    return charge is not None and threshold is not None and charge < threshold
+
+
+def _has_passed(at: datetime | None, now: datetime) -> bool:
+    return at is not None and now >= at
+
+
+def _enter(status: UpsStatus, state: UpsState, now: datetime) -> UpsStatus:
+    return status if status.state is state else status.model_copy(update={"state": state, "since": now})
+
+
+def _charge_to_store(stored: UpsStatus | None, state: UpsState, charge: int | None) -> int | None:
+    if stored is None or stored.charge is None or charge is None or not state is stored.state is UpsState.MAINS:
+        return charge
+    return charge if charge == _FULL or abs(charge - stored.charge) >= _CHARGE_STEP else stored.charge
