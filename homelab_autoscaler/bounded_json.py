@@ -42,7 +42,13 @@ Envelope: TypeAlias = Literal["items", "object"]
 _Event: TypeAlias = tuple[str, Any]
 
 _DEPTH_CHANGE: Final = {"start_map": 1, "start_array": 1, "end_map": -1, "end_array": -1}
-_OWN_PREFIXES: Final = (f"{names.GROUP}/", f"{names.OPERATOR_DOMAIN}/", "5spot.finos.org/", names.ANNOTATION_MIRROR_POD)
+_OWN_PREFIXES: Final = (
+    f"{names.GROUP}/",
+    f"{names.OPERATOR_DOMAIN}/",
+    "5spot.finos.org/",
+    names.ANNOTATION_MIRROR_POD,
+    names.ANNOTATION_SAFE_TO_EVICT,
+)
 _ESCAPE_LENGTH: Final = len(r"\u0000")
 _SURROGATE: Final = re.compile(rb"\\u[dD][89a-fA-F][0-9a-fA-F]{2}")
 _LONG_NUMBER: Final = re.compile(rb"((?:^|[\s:,\[-])[0-9]{4000})[0-9]+")  # Python converts at most 4,300 digits.

@@ -310,6 +310,11 @@ class KubeObject(KubeModel):
         )
 
     @classmethod
+    def manifest_model(cls) -> type[KubeObject]:
+        """Return the model of the JSON that `from_json` reads. It differs if the kind stores only a summary."""
+        return cls
+
+    @classmethod
     def from_json(cls, body: JsonObject) -> Self:
         """Parse an object received from the API server.
 

@@ -175,6 +175,12 @@ ANNOTATION_HANDOVER: Final = f"{GROUP}/handover-from"
 ANNOTATION_REQUEST_ID: Final = f"{GROUP}/request-id"
 """Random ID set by the creator, to recognize its own claim among claims of the same name after a lost response."""
 
+# Annotations on pods
+ANNOTATION_WAKE_SLOT: Final = f"{GROUP}/wake-slot"
+"""Set by users on a pod: the only slot that wake on demand may power on for it."""
+ANNOTATION_WAKE_POOL: Final = f"{GROUP}/wake-pool"
+"""Set by users on a pod: the only pool in which wake on demand may power on a machine for it."""
+
 # Annotations on lifecycle Jobs
 ANNOTATION_POWER_REQUEST: Final = f"{GROUP}/power-order"
 """On the pods of a Job that runs a power driver: the request for the driver."""
@@ -208,6 +214,8 @@ PROVIDER_ID_SCHEME: Final = "homelab://"
 # Keys defined by Kubernetes, Cluster Autoscaler and 5-spot
 LABEL_ARCH: Final = "kubernetes.io/arch"
 """Set by the kubelet: the CPU architecture, such as `arm64`."""
+LABEL_HOSTNAME: Final = "kubernetes.io/hostname"
+"""Set by the kubelet: the host name, which is usually the name of the node."""
 LABEL_OS: Final = "kubernetes.io/os"
 """Set by the kubelet: the operating system, such as `linux`."""
 TAINT_TO_BE_DELETED: Final = "ToBeDeletedByClusterAutoscaler"

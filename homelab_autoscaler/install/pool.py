@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.control_plane import control_plane_marker
+from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.provider.template import parse_quantity, valid_quantities
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:

@@ -10,8 +10,8 @@ from decimal import Decimal
 from typing import TYPE_CHECKING
 
 from homelab_api import names
+from homelab_autoscaler.claim.ranking import hourly_rate, pod_rate
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
-from homelab_autoscaler.provider.state.ranking import hourly_rate, pod_rate
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

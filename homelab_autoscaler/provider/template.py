@@ -2,20 +2,23 @@
 
 Every group must have a valid template. One unusable template stops the autoscaler from scaling any group, and a
 response without a node crashes the autoscaler. See docs/design/provider.md.
-
-This module also parses Kubernetes quantities, to validate and compare the machines' resources.
 """
 
 from __future__ import annotations
 
-import re
-from decimal import Decimal
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.externalgrpc import corenode_pb2 as pb
-from homelab_api.meta import MAX_SCALAR_LENGTH, abbreviate
+from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
+from homelab_autoscaler.slot.expected_metadata import (
+    DEFAULT_LABELS,
+    DEFAULT_PODS,
+    bootable,
+    permanent_taints,
+    remembered_nodes,
+)
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
@@ -23,30 +26,6 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode, Taint
     from homelab_api.v2alpha1 import Group, Node
-
-LABEL_HOSTNAME: Final = "kubernetes.io/hostname"
-_DEFAULT_LABELS: Final = {names.LABEL_OS: "linux", names.LABEL_ARCH: "amd64"}
-DEFAULT_PODS: Final = "110"
-"""The kubelet's default. Without a `pods` resource, no pod fits on the template."""
-
-# A Kubernetes quantity. The groups are the number, and then either an exponent (`e3`) or a unit (`Gi`, `m`).
-# The exponent has at most two digits, as in the CRDs, because Decimal and Cluster Autoscaler fail on huge exponents.
-_QUANTITY: Final = re.compile(
-    r"([+-]?(?:[0-9]+(?:[.][0-9]*)?|[.][0-9]+))(?:([eE][+-]?[0-9]{1,2})|([KMGTPE]i|[numkMGTPE]))?"
-)
-_BINARY_SUFFIXES: Final = {f"{prefix}i": Decimal(1024) ** power for power, prefix in enumerate("KMGTPE", 1)}
-_DECIMAL_SUFFIXES: Final = {
-    prefix: Decimal(10) ** power for prefix, power in zip("numkMGTPE", (-9, -6, -3, 3, 6, 9, 12, 15, 18), strict=True)
-}
-_TRANSIENT_TAINTS: Final = frozenset(
-    {
-        names.TAINT_TO_BE_DELETED,
-        names.TAINT_DELETION_CANDIDATE,
-        names.TAINT_DRAINING,
-        names.TAINT_RECLAIMED,
-        names.TAINT_RETURNING,
-    }
-)
 
 
 def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]) -> pb.Node:
@@ -65,15 +44,15 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
     configured = group.spec.template
     capacity, allocatable = _capacity_and_allocatable(group, slots, nodes)
     labels = {
-        **_DEFAULT_LABELS,
+        **DEFAULT_LABELS,
         **_platform_labels(slots, nodes),
         **_shared_labels(group, slots),
         **(configured.labels if configured else {}),
         names.LABEL_GROUP: group.name,
     }
     name = f"{group.name}-template"
-    labels[LABEL_HOSTNAME] = name
-    annotations = _common_entries([configured_metadata(slot, group).annotations for slot in _bootable(slots)])
+    labels[names.LABEL_HOSTNAME] = name
+    annotations = _common_entries([configured_metadata(slot, group).annotations for slot in bootable(slots)])
     return pb.Node(
         metadata=pb.ObjectMeta(name=name, labels=labels, annotations=annotations),
         spec=pb.NodeSpec(taints=[_to_taint_message(taint) for taint in permanent_taints(group, slots)]),
@@ -106,15 +85,6 @@ def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
     )
 
 
-def _bootable(slots: Sequence[Node]) -> Sequence[Node]:
-    """Return the slots that the template must hold for. Paused machines count only if there are no others."""
-    return [slot for slot in slots if not slot.spec.paused] or slots
-
-
-def _remembered(slots: Sequence[Node]) -> list[RememberedNode]:
-    return [record for slot in _bootable(slots) if (record := RememberedNode.read(slot))]
-
-
 def _configured_resources(slots: Sequence[Node], nodes: Sequence[CoreNode]) -> dict[str, str]:
     """Return the smallest amount of each resource in the slots' `nodeCapacity`.
 
@@ -123,7 +93,7 @@ def _configured_resources(slots: Sequence[Node], nodes: Sequence[CoreNode]) -> d
     registered = {node.name: node.status.allocatable for node in nodes}
     listed: set[str] = set()
     machines, configured_machines = [], []
-    for slot in _bootable(slots):
+    for slot in bootable(slots):
         record = RememberedNode.read(slot)
         reported = (record.allocatable if record else {}) or registered.get(slot.spec.kubernetes_node_name, {})
         configured = valid_quantities(slot.spec.node_capacity)
@@ -141,7 +111,7 @@ def _capacity_and_allocatable(
     group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
 ) -> tuple[dict[str, str], dict[str, str]]:
     # A record is better than a registered node, which lacks the resources of device plugins just after a boot.
-    remembered = _minimum_resources([record.allocatable for record in _remembered(slots) if record.allocatable])
+    remembered = _minimum_resources([record.allocatable for record in remembered_nodes(slots) if record.allocatable])
     configured = group.spec.template
     sources = [  # (capacity, allocatable), from the lowest priority to the highest
         (
@@ -160,56 +130,6 @@ def _capacity_and_allocatable(
     return capacity, allocatable
 
 
-def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
-    """Return the taints that remain on a node after it becomes usable, which pods must tolerate.
-
-    Readiness taints and the temporary taints of drains and reclaims are excluded. So are the keys in `taintsToRemove`,
-    unless the operator itself adds the taint.
-    """
-    readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
-    ignored_keys = {taint.key for slot in slots for taint in slot.spec.taints_to_remove}
-    described = group.spec.template.taints if group.spec.template else []
-    applied = [taint for slot in slots for taint in configured_metadata(slot, group).taints]
-    remembered = [taint for record in _remembered(slots) for taint in record.taints]
-    taints: dict[tuple[str, str], Taint] = {}
-    for taint in (*described, *(applied if slots else group.spec.node_taints), *remembered):
-        identity = (taint.key, taint.effect)
-        is_ignored = taint.key in ignored_keys and taint not in applied
-        if identity not in readiness_taints and taint.key not in _TRANSIENT_TAINTS and not is_ignored:
-            taints.setdefault(identity, taint)
-    return list(taints.values())
-
-
-def parse_quantity(text: str) -> Decimal:
-    """Parse a Kubernetes quantity, for example "3900m".
-
-    Raises:
-        ValueError: The text is not a quantity.
-    """
-    match = _match_quantity(text)
-    if match is None:
-        raise ValueError(
-            f'"{abbreviate(text)}" is not a quantity: use a number with an optional unit, such as "16", "3900m" or '
-            '"64Gi"'
-        )
-    number, exponent, unit = match.groups()
-    if exponent:
-        return Decimal(number + exponent)
-    return Decimal(number) * (_BINARY_SUFFIXES.get(unit) or _DECIMAL_SUFFIXES.get(unit) or Decimal(1))
-
-
-def _match_quantity(text: str) -> re.Match[str] | None:
-    return _QUANTITY.fullmatch(text) if len(text) <= MAX_SCALAR_LENGTH else None
-
-
-def valid_quantities(resources: Mapping[str, str]) -> dict[str, str]:
-    """Return only the valid quantities. One invalid value makes the autoscaler reject the whole node.
-
-    The validating webhook reports invalid values to the user.
-    """
-    return {name: text for name, text in resources.items() if _match_quantity(text)}
-
-
 def _minimum_resources(machines: Sequence[Mapping[str, str]]) -> dict[str, str]:
     """Return the smallest amount of each resource that all machines have."""
     if not machines:
@@ -220,9 +140,9 @@ def _minimum_resources(machines: Sequence[Mapping[str, str]]) -> dict[str, str]:
 
 def _platform_labels(slots: Sequence[Node], nodes: Iterable[CoreNode]) -> dict[str, str]:
     """Return the machines' OS and architecture."""
-    records = _remembered(slots)
+    records = remembered_nodes(slots)
     platforms = [
-        *({key: node.metadata.labels.get(key, "") for key in _DEFAULT_LABELS} for node in nodes),
+        *({key: node.metadata.labels.get(key, "") for key in DEFAULT_LABELS} for node in nodes),
         *({names.LABEL_OS: record.operating_system, names.LABEL_ARCH: record.architecture} for record in records),
     ]
     # If machines differ, the first one wins.
@@ -235,7 +155,7 @@ def _shared_labels(group: Group, slots: Sequence[Node]) -> dict[str, str]:
         return group.spec.node_labels
     listed: set[str] = set()
     machines, known_machines = [], []
-    for slot in _bootable(slots):
+    for slot in bootable(slots):
         record, configured = RememberedNode.read(slot), configured_metadata(slot, group).labels
         listed.update(configured)
         machines.append((record.labels if record else {}) | configured)

@@ -20,6 +20,7 @@ from homelab_api.core import CoreNode, Job, Lease, Pod, Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import ObjectMeta, format_duration, format_time, parse_duration
+from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import parse_claim_provider_id
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs
@@ -40,7 +41,6 @@ from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import CloudProviderService
 from homelab_autoscaler.provider.state.index import PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
-from homelab_autoscaler.provider.template import parse_quantity
 from homelab_autoscaler.reclaim.agent import procfs
 from homelab_autoscaler.reclaim.agent.config import parse_config
 from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter

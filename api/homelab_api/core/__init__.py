@@ -11,7 +11,7 @@ from homelab_api.core.namespace import Namespace
 from homelab_api.core.node import CoreNode, NodeCondition, NodeInfo, NodeSpec, NodeStatus, Taint
 from homelab_api.core.pod import Pod, PodSpec, PodStatus
 from homelab_api.core.secret import Secret
-from homelab_api.core.storage import CSINode, PersistentVolume, PersistentVolumeClaim, VolumeAttachment
+from homelab_api.core.storage import CSINode, PersistentVolume, PersistentVolumeClaim, StorageClass, VolumeAttachment
 
 __all__ = [
     "CSINode",
@@ -34,6 +34,7 @@ __all__ = [
     "PodSpec",
     "PodStatus",
     "Secret",
+    "StorageClass",
     "Taint",
     "VolumeAttachment",
 ]

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from pydantic import Field
 
 from homelab_api.meta import ALL_FIELDS, KubeModel, KubeObject, ResourceInfo, Time
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 
 class PersistentVolumeClaimSource(KubeModel):
@@ -122,11 +125,11 @@ class Pod(KubeObject):
 
     @property
     def pvc_names(self) -> list[str]:
-        """Names of the pod's PersistentVolumeClaims, including the `<pod>-<volume>` claims of ephemeral volumes."""
-        named_claims = [
-            volume.persistent_volume_claim.claim_name for volume in self.spec.volumes if volume.persistent_volume_claim
-        ]
-        return [
-            *named_claims,
-            *(f"{self.name}-{volume.name}" for volume in self.spec.volumes if volume.ephemeral is not None),
-        ]
+        """Names of the pod's PersistentVolumeClaims."""
+        return pvc_names(self.name, self.spec.volumes)
+
+
+def pvc_names(pod_name: str, volumes: Sequence[PodVolume]) -> list[str]:
+    """Return the names of a pod's PersistentVolumeClaims, including the `<pod>-<volume>` of ephemeral volumes."""
+    named_claims = [volume.persistent_volume_claim.claim_name for volume in volumes if volume.persistent_volume_claim]
+    return [*named_claims, *(f"{pod_name}-{volume.name}" for volume in volumes if volume.ephemeral is not None)]

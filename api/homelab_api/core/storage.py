@@ -37,10 +37,19 @@ class VolumeAttachment(KubeObject):
         return self.spec.source.persistent_volume_name or self.name
 
 
+class Resources(KubeModel):
+    """The resources of a container, a pod or a PersistentVolumeClaim."""
+
+    requests: dict[str, str] = Field(default_factory=dict)
+    limits: dict[str, str] = Field(default_factory=dict)
+
+
 class PersistentVolumeClaimSpec(KubeModel):
-    """The volume that a PersistentVolumeClaim is bound to."""
+    """The volume that a PersistentVolumeClaim requests or is bound to."""
 
     volume_name: str = ""
+    storage_class_name: str | None = None
+    resources: Resources = Field(default_factory=Resources)
 
 
 class PersistentVolumeClaim(KubeObject):
@@ -78,9 +87,19 @@ class VolumeNodeAffinity(KubeModel):
     required: NodeSelector = Field(default_factory=NodeSelector)
 
 
-class PersistentVolumeSpec(KubeModel):
-    """Where a PersistentVolume can be used."""
+class ClaimReference(KubeModel):
+    """The PersistentVolumeClaim that a volume is bound to or reserved for."""
 
+    namespace: str = ""
+    name: str = ""
+
+
+class PersistentVolumeSpec(KubeModel):
+    """Where a PersistentVolume can be used, and by which claims."""
+
+    storage_class_name: str = ""
+    capacity: dict[str, str] = Field(default_factory=dict)
+    claim_ref: ClaimReference | None = None
     node_affinity: VolumeNodeAffinity = Field(default_factory=VolumeNodeAffinity)
 
 
@@ -95,6 +114,31 @@ class PersistentVolume(KubeObject):
     def node_terms(self) -> list[NodeSelectorTerm]:
         """The terms of the volume's node affinity. Empty if every node can use the volume."""
         return self.spec.node_affinity.required.node_selector_terms
+
+
+class TopologyRequirement(KubeModel):
+    """The allowed values of one node label."""
+
+    key: str = ""
+    values: list[str] = Field(default_factory=list)
+
+
+class TopologyTerm(KubeModel):
+    """Requirements that a node must all meet."""
+
+    match_label_expressions: list[TopologyRequirement] = Field(default_factory=list)
+
+
+class StorageClass(KubeObject):
+    """A storage.k8s.io/v1 StorageClass."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        "storage.k8s.io", "v1", "StorageClass", "storageclasses", namespaced=False
+    )
+
+    provisioner: str = ""
+    volume_binding_mode: str = "Immediate"
+    allowed_topologies: list[TopologyTerm] = Field(default_factory=list)
 
 
 class CSINodeDriver(KubeModel):

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 from homelab_api import names
+from homelab_api.names import LABEL_HOSTNAME
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
@@ -17,7 +18,6 @@ from homelab_autoscaler.doctor.devices import MAC_ADDRESS
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_context
-from homelab_autoscaler.provider.template import LABEL_HOSTNAME
 from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:

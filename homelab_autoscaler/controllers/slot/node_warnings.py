@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
+from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.node.memory import resources_settled_at
-from homelab_autoscaler.provider.template import parse_quantity, valid_quantities
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import describe_keys
 

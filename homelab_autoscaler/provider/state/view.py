@@ -13,10 +13,10 @@ from homelab_api import names
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.names import claim_provider_id
+from homelab_autoscaler.claim.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, observed_power, unusable_reason
-from homelab_autoscaler.provider.state.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.slot.device_conflicts import find_lost_device
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze

@@ -98,6 +98,20 @@ def to_model(kind: type[T], body: JsonObject, observers: Iterable[UnreadableObse
     return obj
 
 
+def trim_to_model(kind: type[KubeObject], obj: JsonObject) -> JsonObject:
+    """Return an object without the fields that its model does not read."""
+    trimmed: JsonObject = _select(obj, {**_projection(kind).fields, "apiVersion": None})
+    return trimmed
+
+
+def _select(value: Any, fields: Fields | None) -> Any:
+    if fields is not None and isinstance(value, dict):
+        return {key: _select(entry, fields[key]) for key, entry in value.items() if key in fields}
+    if fields is not None and isinstance(value, list):
+        return [_select(entry, fields) for entry in value]
+    return value
+
+
 def _parse_buffered(body: bytes) -> JsonObject | None:
     """Parse a document with orjson. Return None if it is too large, or if orjson rejects it."""
     if len(body) > MAX_BUFFERED_BYTES:
@@ -129,7 +143,9 @@ def _count_containers(text: bytes) -> int:
 
 @cache
 def _projection(kind: type[KubeObject]) -> Projection:
-    return Projection({"kind": None, **(_fields_of(kind) or {})}, kind.read_limit, kind.expendable_fields)
+    return Projection(
+        {"kind": None, **(_fields_of(kind.manifest_model()) or {})}, kind.read_limit, kind.expendable_fields
+    )
 
 
 def _fields_of(annotation: Any) -> Fields | None:

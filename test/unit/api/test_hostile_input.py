@@ -12,6 +12,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
 from homelab_api.meta import parse_duration
+from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler import zones
 from homelab_autoscaler.install.pool import slot_manifest
@@ -21,7 +22,6 @@ from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.power.request import PowerRequest
-from homelab_autoscaler.provider.template import parse_quantity
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.webhook.admission import UnreadableObjectError, deny, read_review, write_review
 from homelab_autoscaler.schedule.backend.capi.node import applied_taints as recorded_taints

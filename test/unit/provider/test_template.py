@@ -4,8 +4,9 @@ from decimal import Decimal
 import pytest
 
 from homelab_api import names
+from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.provider.template import gpu_label, missing_capacity_message, parse_quantity, template_node
+from homelab_autoscaler.provider.template import gpu_label, missing_capacity_message, template_node
 
 
 def group(**spec):

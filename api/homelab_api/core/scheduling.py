@@ -1,0 +1,171 @@
+"""Partial models of Pods and DaemonSets, with the fields that decide where a pod can run.
+
+They are too large to cache for every pod. `homelab_autoscaler.demand.pods` reads them and keeps a summary.
+"""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from pydantic import Field
+
+from homelab_api.core.pod import Pod, PodCondition, PodVolume
+from homelab_api.core.storage import NodeSelector, NodeSelectorRequirement, Resources
+from homelab_api.meta import KubeModel, KubeObject, ResourceInfo
+
+
+class Present(KubeModel):
+    """A value of which only the presence matters."""
+
+    name: str = ""
+
+
+class ContainerPort(KubeModel):
+    """A port of a container."""
+
+    container_port: int = 0
+    host_port: int = 0
+    host_ip: str = Field(default="", alias="hostIP")
+    protocol: str = "TCP"
+
+
+class Container(KubeModel):
+    """A container. An init container with the restart policy `Always` is a sidecar."""
+
+    name: str = ""
+    resources: Resources = Resources()
+    ports: tuple[ContainerPort, ...] = ()
+    restart_policy: str = ""
+
+
+class EmptyDir(KubeModel):
+    """A volume that is deleted with its pod."""
+
+    medium: str = ""
+
+
+class Volume(PodVolume):
+    """A pod volume, with the sources that hold local data or that the scheduler checks for conflicts."""
+
+    empty_dir: EmptyDir | None = None
+    host_path: Present | None = None
+    aws_elastic_block_store: Present | None = None
+    gce_persistent_disk: Present | None = None
+    iscsi: Present | None = None
+    rbd: Present | None = None
+
+
+class Toleration(KubeModel):
+    """A toleration. An empty key or effect matches every key or effect."""
+
+    key: str = ""
+    operator: str = "Equal"
+    value: str = ""
+    effect: str = ""
+
+
+class LabelSelector(KubeModel):
+    """Selects the objects that meet all requirements."""
+
+    match_labels: dict[str, str] = Field(default_factory=dict)
+    match_expressions: tuple[NodeSelectorRequirement, ...] = ()
+
+
+class PodAffinityTerm(KubeModel):
+    """Selects pods in the same topology domain, for example on the same node."""
+
+    label_selector: LabelSelector | None = None
+    topology_key: str = ""
+
+
+class PodAffinity(KubeModel):
+    """The required terms of a pod affinity or anti-affinity."""
+
+    required: tuple[PodAffinityTerm, ...] = Field(default=(), alias="requiredDuringSchedulingIgnoredDuringExecution")
+
+
+class NodeAffinity(KubeModel):
+    """The required terms of a node affinity."""
+
+    required: NodeSelector | None = Field(default=None, alias="requiredDuringSchedulingIgnoredDuringExecution")
+
+
+class Affinity(KubeModel):
+    """The affinities of a pod."""
+
+    node_affinity: NodeAffinity = NodeAffinity()
+    pod_affinity: PodAffinity = PodAffinity()
+    pod_anti_affinity: PodAffinity = PodAffinity()
+
+
+class SpreadConstraint(KubeModel):
+    """A topology spread constraint."""
+
+    when_unsatisfiable: str = ""
+
+
+class SchedulingSpec(KubeModel):
+    """The fields of a pod spec that the scheduler reads."""
+
+    node_name: str = ""
+    scheduler_name: str = ""
+    priority: int = 0
+    host_network: bool = False
+    containers: tuple[Container, ...] = ()
+    init_containers: tuple[Container, ...] = ()
+    resources: Resources = Resources()
+    overhead: dict[str, str] = Field(default_factory=dict)
+    node_selector: dict[str, str] = Field(default_factory=dict)
+    affinity: Affinity = Affinity()
+    tolerations: tuple[Toleration, ...] = ()
+    volumes: tuple[Volume, ...] = ()
+    topology_spread_constraints: tuple[SpreadConstraint, ...] = ()
+    resource_claims: tuple[Present, ...] = ()
+    scheduling_gates: tuple[Present, ...] = ()
+
+
+class ContainerAllocation(KubeModel):
+    """The resources that a container has. They differ from its spec while it is resized."""
+
+    name: str = ""
+    resources: Resources = Resources()
+    allocated_resources: dict[str, str] = Field(default_factory=dict)
+
+
+class SchedulingStatus(KubeModel):
+    """The fields of a pod status that the scheduler reads or writes."""
+
+    phase: str = ""
+    nominated_node_name: str = ""
+    conditions: tuple[PodCondition, ...] = ()
+    container_statuses: tuple[ContainerAllocation, ...] = ()
+    init_container_statuses: tuple[ContainerAllocation, ...] = ()
+
+
+class PodManifest(KubeObject):
+    """A core/v1 Pod."""
+
+    resource: ClassVar[ResourceInfo] = Pod.resource
+
+    spec: SchedulingSpec = SchedulingSpec()
+    status: SchedulingStatus = SchedulingStatus()
+
+
+class PodTemplate(KubeModel):
+    """A pod template."""
+
+    spec: SchedulingSpec = SchedulingSpec()
+
+
+class DaemonSetSpec(KubeModel):
+    """The spec of a DaemonSet."""
+
+    template: PodTemplate = PodTemplate()
+
+
+class DaemonSetManifest(KubeObject):
+    """An apps/v1 DaemonSet."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo("apps", "v1", "DaemonSet", "daemonsets")
+
+    spec: DaemonSetSpec = DaemonSetSpec()

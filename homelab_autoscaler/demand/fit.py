@@ -1,0 +1,102 @@
+"""Decides whether a pod fits on a node, as kube-scheduler does. See docs/design/pod-fit.md.
+
+`why_unfit` is optimistic and ignores the constraints that are not modelled. Use it to wake machines. `why_uncertain` is
+pessimistic. Use it to release them.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.demand.selectors import NODE_NAME, matches
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from homelab_api.core import Taint
+    from homelab_autoscaler.demand.needs import HostPort, Needs
+    from homelab_autoscaler.demand.selectors import Term
+
+
+@dataclass(frozen=True, slots=True)
+class Room:
+    """What a node offers to further pods. `demand.rooms` builds it.
+
+    Attributes:
+        labels: The node's labels, and its name under the key `NODE_NAME`.
+        taints: The taints that keep pods away.
+        free: The unrequested amount of each resource that the node has.
+        host_ports: The ports in use.
+        repelled: Selectors of the pods that the anti-affinity of other pods may keep away.
+        has_unreadable_pod: Whether the node has a pod whose needs are unknown.
+    """
+
+    labels: Mapping[str, str]
+    taints: tuple[Taint, ...]
+    free: Mapping[str, int]
+    host_ports: tuple[HostPort, ...] = ()
+    repelled: tuple[Term, ...] = ()
+    has_unreadable_pod: bool = False
+
+    @property
+    def name(self) -> str:
+        """The name of the node."""
+        return self.labels[NODE_NAME]
+
+    def with_pods(self, pods: Iterable[Needs]) -> Room:
+        """Return the room that is left after these pods are added. They do not have to fit."""
+        free, ports = dict(self.free), self.host_ports
+        for needs in pods:
+            ports += needs.host_ports
+            for resource, amount in needs.requests:
+                if resource in free:
+                    free[resource] -= amount
+        return replace(self, free=free, host_ports=ports)
+
+
+def why_unfit(needs: Needs, room: Room) -> str:
+    """Return why the scheduler certainly rejects the node, or "" if the pod may fit.
+
+    Unless it is `needs.problem`, the text continues a sentence about the node, such as "has too little free cpu".
+    """
+    return needs.problem or why_excluded(needs, room) or why_full(needs, room)
+
+
+def why_uncertain(needs: Needs, labels: Mapping[str, str], room: Room) -> str:
+    """Return why the scheduler may reject the node for a pod with these labels, or "" if the pod certainly fits."""
+    if reason := why_unfit(needs, room):
+        return reason
+    if needs.unmodelled:
+        return f"may not satisfy {needs.unmodelled}"
+    if room.has_unreadable_pod:
+        return "runs a pod that the operator cannot read"
+    if any(matches(selector, labels) for selector in room.repelled):
+        return "may be excluded by the anti-affinity of another pod"
+    return ""
+
+
+def why_excluded(needs: Needs, room: Room) -> str:
+    """Return why the pod cannot run on the node even if the node is empty, apart from its resources. Or return ""."""
+    for rule in needs.rules:
+        if not any(matches(term, room.labels) for term in rule.terms):
+            return rule.reason
+    for taint in room.taints:
+        if not any(toleration.tolerates(taint) for toleration in needs.tolerations):
+            return f"has the taint {taint.key}, which the pod does not tolerate"
+    return ""
+
+
+def why_full(needs: Needs, room: Room) -> str:
+    """Return which resource or host port the node lacks for the pod, or ""."""
+    for resource, amount in needs.requests:
+        if resource not in room.free:
+            is_always_present = resource in {"cpu", "memory"}
+            advice = ": set spec.nodeCapacity on its slot" if is_always_present else ""
+            return f"has {'an unknown amount of' if is_always_present else 'no'} {resource}{advice}"
+        if amount > room.free[resource]:
+            return "has too many pods" if resource == "pods" else f"has too little free {resource}"
+    for port in needs.host_ports:
+        if any(map(port.conflicts_with, room.host_ports)):
+            return f"already uses host port {port.port}"
+    return ""

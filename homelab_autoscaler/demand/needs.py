@@ -1,0 +1,187 @@
+"""What a pod needs from a node, as a small hashable value. See docs/design/pod-fit.md."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api.quantity import parse_quantity
+from homelab_autoscaler.demand.selectors import NodeRule, Term, equal_labels, label_term, node_terms
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from homelab_api.core import Taint
+    from homelab_api.core.scheduling import Container, ContainerAllocation, Resources, SchedulingSpec, SchedulingStatus
+
+_ALL_ADDRESSES: Final = "0.0.0.0"  # noqa: S104 - only compared
+
+
+class Toleration(NamedTuple):
+    """A toleration. An empty key or effect matches every key or effect, and the value None matches every value."""
+
+    key: str
+    value: str | None = None
+    effect: str = ""
+
+    def tolerates(self, taint: Taint) -> bool:
+        """Return whether the toleration matches the taint."""
+        return (
+            self.key in {"", taint.key}
+            and self.effect in {"", taint.effect}
+            and self.value in {None, taint.value or ""}
+        )
+
+
+class HostPort(NamedTuple):
+    """A port that a pod opens on its node."""
+
+    port: int
+    protocol: str
+    address: str
+
+    def conflicts_with(self, other: HostPort) -> bool:
+        """Return whether two pods with these ports cannot share a node."""
+        return self[:2] == other[:2] and (
+            self.address == other.address or _ALL_ADDRESSES in {self.address, other.address}
+        )
+
+
+class AntiAffinity(NamedTuple):
+    """Keeps the pods that match `selector` off all nodes that have the same value of the label `topology_key`."""
+
+    topology_key: str
+    selector: Term
+
+
+class Needs(NamedTuple):
+    """What a pod needs from a node. The replicas of a workload have equal needs, unless each has its own volume.
+
+    Attributes:
+        requests: The amount of each resource, including one of `pods`. See `to_amount` for the units.
+        rules: The node selector, the required node affinity and, after `Storage.needs_of`, the rules of the volumes.
+        tolerations: The taints that the pod accepts.
+        host_ports: The ports that must be free on the node.
+        anti_affinity: The pods that this pod keeps away.
+        unmodelled: A constraint that the fit check ignores, such as "pod affinity". Empty if there is none.
+        problem: Why the pod fits on no node at all, for example a missing PersistentVolumeClaim. Usually empty.
+    """
+
+    requests: tuple[tuple[str, int], ...] = ()
+    rules: tuple[NodeRule, ...] = ()
+    tolerations: tuple[Toleration, ...] = ()
+    host_ports: tuple[HostPort, ...] = ()
+    anti_affinity: tuple[AntiAffinity, ...] = ()
+    unmodelled: str = ""
+    problem: str = ""
+
+
+def read_needs(spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
+    """Summarize a pod or a pod template.
+
+    Raises:
+        ValueError: A quantity is invalid.
+    """
+    rules = []
+    if spec.node_selector:
+        rules.append(NodeRule("does not match the pod's node selector", (equal_labels(spec.node_selector),)))
+    if (affinity := spec.affinity.node_affinity.required) is not None:
+        rules.append(NodeRule("does not match the pod's node affinity", node_terms(affinity.node_selector_terms)))
+    running = (*spec.containers, *filter(_is_sidecar, spec.init_containers))
+    return Needs(
+        requests=_pod_requests(spec, status),
+        rules=tuple(rules),
+        tolerations=tuple(
+            Toleration(entry.key, entry.value if entry.operator in {"", "Equal"} else None, entry.effect)
+            for entry in spec.tolerations
+        ),
+        host_ports=tuple(
+            HostPort(number, port.protocol, port.host_ip or _ALL_ADDRESSES)
+            for container in running
+            for port in container.ports
+            if (number := port.container_port if spec.host_network else port.host_port)
+        ),
+        anti_affinity=tuple(
+            AntiAffinity(term.topology_key, label_term(term.label_selector))
+            for term in spec.affinity.pod_anti_affinity.required
+            if term.label_selector is not None
+        ),
+        unmodelled=_unmodelled_constraint(spec),
+    )
+
+
+def to_amount(resource: str, quantity: str) -> int:
+    """Return a quantity in the scheduler's units: millicores for CPU, and whole bytes or devices for the rest.
+
+    Raises:
+        ValueError: The quantity is invalid.
+    """
+    return _round_up(resource, _thousandths(quantity))
+
+
+def _round_up(resource: str, thousandths: int) -> int:
+    return thousandths if resource == "cpu" else -(-thousandths // 1000)
+
+
+@lru_cache(maxsize=1024)
+def _thousandths(quantity: str) -> int:
+    return max(0, math.ceil(parse_quantity(quantity) * 1000))
+
+
+def _parse_all(quantities: Mapping[str, str]) -> Counter[str]:
+    return Counter({name: _thousandths(text) for name, text in quantities.items()})
+
+
+def _is_sidecar(init_container: Container) -> bool:
+    return init_container.restart_policy == "Always"
+
+
+def _pod_requests(spec: SchedulingSpec, status: SchedulingStatus) -> tuple[tuple[str, int], ...]:
+    """Return the most that the pod uses at any time. For counters, `|` is the maximum of each resource.
+
+    See https://kubernetes.io/docs/concepts/workloads/pods/sidecar-containers/#resource-sharing-within-containers.
+    """
+    allocations = {entry.name: entry for entry in (*status.container_statuses, *status.init_container_statuses)}
+    running: Counter[str] = Counter()
+    peak: Counter[str] = Counter()
+    for container in spec.init_containers:
+        requests = _container_requests(container.resources, allocations.get(container.name))
+        peak |= running + requests
+        if _is_sidecar(container):
+            running += requests
+    for container in spec.containers:
+        running += _container_requests(container.resources, allocations.get(container.name))
+    total = Counter({**_parse_all(spec.resources.limits), **(running | peak), **_parse_all(spec.resources.requests)})
+    total += _parse_all({**spec.overhead, "pods": "1"})
+    return tuple((name, _round_up(name, amount)) for name, amount in sorted(total.items()))
+
+
+def _container_requests(resources: Resources, allocation: ContainerAllocation | None) -> Counter[str]:
+    # A limit is the default of its request. The API server applies this default to pods, but not to templates.
+    requests = _parse_all(resources.limits | resources.requests)
+    if allocation is not None:
+        requests |= _parse_all(allocation.resources.requests) | _parse_all(allocation.allocated_resources)
+    return requests
+
+
+def _unmodelled_constraint(spec: SchedulingSpec) -> str:
+    constraints = {
+        "pod affinity": spec.affinity.pod_affinity.required,
+        "pod anti-affinity": spec.affinity.pod_anti_affinity.required,
+        "a topology spread constraint": any(
+            entry.when_unsatisfiable != "ScheduleAnyway" for entry in spec.topology_spread_constraints
+        ),
+        "a ResourceClaim": spec.resource_claims,
+        "a custom scheduler": spec.scheduler_name not in {"", "default-scheduler"},
+        "a scheduling gate": spec.scheduling_gates,
+        "a toleration that compares numbers": any(
+            entry.operator not in {"", "Equal", "Exists"} for entry in spec.tolerations
+        ),
+        "an inline disk volume": any(
+            volume.iscsi or volume.rbd or volume.gce_persistent_disk or volume.aws_elastic_block_store
+            for volume in spec.volumes
+        ),
+    }
+    return next((name for name, is_used in constraints.items() if is_used), "")

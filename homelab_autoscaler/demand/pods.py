@@ -1,0 +1,185 @@
+"""Summaries of Pods and DaemonSets that are small enough to cache for a whole cluster.
+
+Use them like any other kind, with an informer or a client. They cannot be written. An object that cannot be read
+completely has `needs.problem` set, so it fits nowhere: it wakes no machine, and it keeps its own machine on.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime  # noqa: TC003 - for pydantic
+from functools import lru_cache
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self
+
+from homelab_api import names
+from homelab_api.core.pod import pvc_names
+from homelab_api.core.scheduling import DaemonSetManifest, PodManifest, SchedulingSpec, SchedulingStatus
+from homelab_api.meta import KubeObject, ObjectMeta, ResourceInfo, abbreviate
+from homelab_api.partial import from_stored_json
+from homelab_autoscaler.demand.needs import Needs, read_needs
+from homelab_autoscaler.runtime.client.decoding import trim_to_model
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+
+_SAFE_LOCAL_VOLUMES: Final = f"{names.ANNOTATION_SAFE_TO_EVICT}-local-volumes"
+_USED_ANNOTATIONS: Final = (
+    names.ANNOTATION_MIRROR_POD,
+    names.ANNOTATION_SAFE_TO_EVICT,
+    names.ANNOTATION_WAKE_POOL,
+    names.ANNOTATION_WAKE_SLOT,
+)
+_MAX_TEXT_LENGTH: Final = 512
+
+
+class PodState(NamedTuple):
+    """Where a pod is in its life.
+
+    Attributes:
+        node_name: The node that the pod is bound to, or "".
+        phase: `status.phase`.
+        priority: `spec.priority`.
+        is_ready: Whether the Ready condition is true.
+        is_gated: Whether the pod has scheduling gates.
+        nominated_node: The node on which the scheduler is preempting other pods for this one, or "".
+        unschedulable_since: When the scheduler marked the pod Unschedulable. None if it is not marked.
+        scheduler_message: The shortened message of that condition.
+        local_volume: The name of a `hostPath` or disk-backed `emptyDir` volume that is not marked as safe, or "".
+        pvc_names: The pod's PersistentVolumeClaims, including those of ephemeral volumes.
+    """
+
+    node_name: str = ""
+    phase: str = ""
+    priority: int = 0
+    is_ready: bool = False
+    is_gated: bool = False
+    nominated_node: str = ""
+    unschedulable_since: datetime | None = None
+    scheduler_message: str = ""
+    local_volume: str = ""
+    pvc_names: tuple[str, ...] = ()
+
+
+class _Summary(KubeObject):
+    read_limit: ClassVar[int] = 64 * 1024
+    expendable_fields: ClassVar[tuple[str, ...]] = ("metadata.annotations", "metadata.ownerReferences")
+
+    needs: Needs = Needs()
+
+
+class PodSummary(_Summary):
+    """A Pod. Its metadata has all labels, but only the controlling owner and the annotations that the operator uses."""
+
+    resource: ClassVar[ResourceInfo] = PodManifest.resource
+
+    state: PodState = PodState()
+
+    @classmethod
+    def manifest_model(cls) -> type[KubeObject]:
+        """Return the model of the JSON that `from_json` reads."""
+        return PodManifest
+
+    @classmethod
+    def from_json(cls, body: JsonObject) -> Self:
+        """Summarize a Pod manifest."""
+        pod = from_stored_json(PodManifest, body)
+        needs = _needs_of(pod, pod.spec, pod.status)
+        return cls.model_construct(metadata=_used_metadata(pod.metadata), needs=needs, state=_state_of(pod))
+
+    @property
+    def key(self) -> str:
+        """`namespace/name`."""
+        return f"{self.namespace}/{self.name}"
+
+    @property
+    def ended(self) -> bool:
+        """Whether the pod is in a terminal phase, Succeeded or Failed."""
+        return self.state.phase in {"Succeeded", "Failed"}
+
+    @property
+    def controller_kind(self) -> str:
+        """The kind of the controlling owner, such as "ReplicaSet", or "" if there is none."""
+        owner = self.metadata.controller_owner()
+        return owner.kind if owner else ""
+
+
+class DaemonSetSummary(_Summary):
+    """A DaemonSet. `needs` describes each of its pods."""
+
+    resource: ClassVar[ResourceInfo] = DaemonSetManifest.resource
+
+    @classmethod
+    def manifest_model(cls) -> type[KubeObject]:
+        """Return the model of the JSON that `from_json` reads."""
+        return DaemonSetManifest
+
+    @classmethod
+    def from_json(cls, body: JsonObject) -> Self:
+        """Summarize a DaemonSet manifest."""
+        daemon_set = from_stored_json(DaemonSetManifest, body)
+        needs = _needs_of(daemon_set, daemon_set.spec.template.spec, SchedulingStatus())
+        return cls.model_construct(metadata=_used_metadata(daemon_set.metadata), needs=needs)
+
+
+def trim_pod(pod: JsonObject) -> JsonObject:
+    """The informer transform for `PodSummary`. It keeps a list of all pods small until the list is complete."""
+    trimmed = trim_to_model(PodSummary, pod)
+    metadata = trimmed.get("metadata")
+    if isinstance(metadata, dict) and isinstance(annotations := metadata.get("annotations"), dict):
+        keys = (*_USED_ANNOTATIONS, _SAFE_LOCAL_VOLUMES)
+        metadata["annotations"] = {key: annotations[key] for key in keys if key in annotations}
+    return trimmed
+
+
+def _needs_of(obj: KubeObject, spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
+    if obj.metadata.unreadable_field is not None:
+        return Needs(problem=f"the operator cannot read {obj.metadata.unreadable_field[0]}: it is too large or invalid")
+    try:
+        return _shared(read_needs(spec, status))
+    except ValueError as error:
+        return Needs(problem=f"the operator cannot read the pod's resources: {error}")
+
+
+@lru_cache(maxsize=256)
+def _shared(needs: Needs) -> Needs:
+    """Return an equal value that was seen before, so that replicas share one copy."""
+    return needs
+
+
+def _used_metadata(metadata: ObjectMeta) -> ObjectMeta:
+    owner, annotations = metadata.controller_owner(), metadata.annotations
+    return metadata.model_copy(
+        update={
+            "annotations": {
+                key: annotations[key][:_MAX_TEXT_LENGTH] for key in _USED_ANNOTATIONS if key in annotations
+            },
+            "owner_references": [owner] if owner else [],
+            "finalizers": [],
+            "unreadable_field": None,  # `needs.problem` has it. The operator must not record events for every pod.
+        }
+    )
+
+
+def _state_of(pod: PodManifest) -> PodState:
+    spec, conditions = pod.spec, {entry.type: entry for entry in pod.status.conditions}
+    scheduled, ready = conditions.get("PodScheduled"), conditions.get("Ready")
+    since, message = None, ""
+    if scheduled and (scheduled.status, scheduled.reason) == ("False", "Unschedulable") and not spec.node_name:
+        since, message = scheduled.last_transition_time or pod.metadata.creation_timestamp, scheduled.message
+    safe_volumes = {name.strip() for name in pod.metadata.annotations.get(_SAFE_LOCAL_VOLUMES, "").split(",")}
+    local_volumes = (
+        volume.name
+        for volume in spec.volumes
+        if volume.host_path or (volume.empty_dir and volume.empty_dir.medium != "Memory")
+    )
+    return PodState(
+        node_name=spec.node_name,
+        phase=pod.status.phase,
+        priority=spec.priority,
+        is_ready=ready is not None and ready.status == "True",
+        is_gated=bool(spec.scheduling_gates),
+        nominated_node=pod.status.nominated_node_name,
+        unschedulable_since=since,
+        scheduler_message=abbreviate(message, _MAX_TEXT_LENGTH),
+        local_volume=next((name for name in local_volumes if name not in safe_volumes), ""),
+        pvc_names=tuple(pvc_names(pod.name, spec.volumes)),
+    )

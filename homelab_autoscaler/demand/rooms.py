@@ -1,0 +1,124 @@
+"""Builds the `Room` of a running node, and the one that a machine is expected to provide after it boots."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import Taint
+from homelab_api.quantity import valid_quantities
+from homelab_autoscaler.demand.fit import Room, why_excluded, why_full
+from homelab_autoscaler.demand.needs import to_amount
+from homelab_autoscaler.demand.selectors import NODE_NAME
+from homelab_autoscaler.slot.configured_metadata import configured_metadata
+from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
+from homelab_autoscaler.slot.remembered_node import RememberedNode
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Group, Node
+    from homelab_autoscaler.demand.pods import DaemonSetSummary, PodSummary
+    from homelab_autoscaler.demand.selectors import Term
+
+_CORDON: Final = Taint(key=names.TAINT_UNSCHEDULABLE, effect="NoSchedule")
+_UNKNOWN_DISK: Final = {"ephemeral-storage": "1Ei"}
+"""Every node has a disk, but users rarely configure its size."""
+
+
+def make_room(name: str, labels: Mapping[str, str], taints: Iterable[Taint], allocatable: Mapping[str, str]) -> Room:
+    """Return the room of a node without pods. Invalid quantities are left out."""
+    return Room(
+        labels={**labels, NODE_NAME: name},
+        taints=tuple(taint for taint in taints if taint.effect != "PreferNoSchedule"),
+        free={resource: to_amount(resource, text) for resource, text in valid_quantities(allocatable).items()},
+    )
+
+
+def current_rooms(nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict[str, Room]:
+    """Return the room that each node has now, by node name. A nominated pod counts as running on its node.
+
+    Pass all nodes and pods of the cluster, because a pod's anti-affinity also affects other nodes.
+    """
+    by_name = {node.name: node for node in nodes}
+    pods_by_node: dict[str, list[PodSummary]] = defaultdict(list)
+    repelled: dict[tuple[str, str], set[Term]] = defaultdict(set)  # By node label
+    for pod in pods:
+        node = by_name.get(pod.state.node_name or pod.state.nominated_node)
+        if node is None or pod.ended:
+            continue
+        pods_by_node[node.name].append(pod)
+        for key, selector in pod.needs.anti_affinity:
+            if key in node.metadata.labels:
+                repelled[key, node.metadata.labels[key]].add(selector)
+    rooms = {}
+    for name, node in by_name.items():
+        taints = [*node.spec.taints, *([_CORDON] if node.spec.unschedulable else [])]
+        needs = [pod.needs for pod in pods_by_node[name]]
+        rooms[name] = replace(
+            make_room(name, node.metadata.labels, taints, node.status.allocatable).with_pods(needs),
+            repelled=tuple(selector for label in node.metadata.labels.items() for selector in repelled.get(label, ())),
+            has_unreadable_pod=any(entry.problem for entry in needs),
+        )
+    return rooms
+
+
+def expected_room(
+    slot: Node,
+    group: Group,
+    node: CoreNode | None,
+    daemon_sets: Iterable[DaemonSetSummary] = (),
+    pods: Iterable[PodSummary] = (),
+) -> Room:
+    """Return the room that a machine which is off or booting will have once it is ready.
+
+    Args:
+        slot: The machine's slot.
+        group: The slot's Group.
+        node: The machine's Node, if it was kept or has already registered.
+        daemon_sets: All DaemonSets. Their pods are subtracted, whether or not they exist yet.
+        pods: The pods that are bound to the Node.
+    """
+    name = slot.spec.kubernetes_node_name
+    record = RememberedNode.read(slot) or RememberedNode()
+    labels = _expected_labels(slot, group, node, record)
+    room = make_room(name, labels, _expected_taints(slot, group, node), _expected_resources(slot, group, node, record))
+    room = room.with_pods(
+        pod.needs for pod in pods if not (pod.ended or pod.deleting or pod.controller_kind == "DaemonSet")
+    )
+    for daemon_set in daemon_sets:
+        if not (daemon_set.deleting or why_excluded(daemon_set.needs, room) or why_full(daemon_set.needs, room)):
+            room = room.with_pods([daemon_set.needs])
+    return room
+
+
+def _expected_labels(slot: Node, group: Group, node: CoreNode | None, record: RememberedNode) -> dict[str, str]:
+    platform = {names.LABEL_OS: record.operating_system, names.LABEL_ARCH: record.architecture}
+    return {
+        **DEFAULT_LABELS,
+        **(group.spec.template.labels if group.spec.template else {}),
+        names.LABEL_HOSTNAME: slot.spec.kubernetes_node_name,
+        **{key: value for key, value in platform.items() if value},
+        **record.labels,
+        **(node.metadata.labels if node else {}),
+        **configured_metadata(slot, group).labels,
+        names.LABEL_GROUP: group.name,
+        names.LABEL_NAMESPACE: slot.namespace,
+    }
+
+
+def _expected_taints(slot: Node, group: Group, node: CoreNode | None) -> list[Taint]:
+    taints = permanent_taints(group, [slot])
+    if node is not None and node.spec.unschedulable and names.ANNOTATION_CORDONED_BY not in node.metadata.annotations:
+        taints.append(_CORDON)
+    return taints
+
+
+def _expected_resources(slot: Node, group: Group, node: CoreNode | None, record: RememberedNode) -> dict[str, str]:
+    template = group.spec.template
+    reported = record.allocatable or (node.status.allocatable if node else {})
+    described = {**_UNKNOWN_DISK, **(template.capacity | template.allocatable if template else {})}
+    return {"pods": DEFAULT_PODS, **described, **reported, **valid_quantities(slot.spec.node_capacity)}

@@ -1,0 +1,120 @@
+"""Restricts a pod to the nodes on which its PersistentVolumeClaims can be used. See docs/design/pod-fit.md."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.meta import abbreviate
+from homelab_api.quantity import parse_quantity, valid_quantities
+from homelab_autoscaler.demand.needs import Needs
+from homelab_autoscaler.demand.selectors import NodeRule, Requirement, Term, node_terms
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+    from decimal import Decimal
+
+    from homelab_api.core import PersistentVolume, PersistentVolumeClaim, StorageClass
+    from homelab_autoscaler.demand.pods import PodSummary
+
+from homelab_autoscaler.demand.selectors import NODE_NAME
+
+_BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
+_SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
+_LEGACY_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
+_NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
+_ZONE_LABELS: Final = {  # Each label of a volume, and the label that a node may have instead.
+    f"{domain}/{name}": f"topology.kubernetes.io/{name}"
+    for domain in ("topology.kubernetes.io", "failure-domain.beta.kubernetes.io")
+    for name in ("zone", "region")
+}
+_EVERY_NODE: Final[tuple[Term, ...]] = ((),)
+
+
+class Storage:
+    """The storage objects of a cluster at one time."""
+
+    def __init__(
+        self,
+        claims: Iterable[PersistentVolumeClaim] = (),
+        volumes: Iterable[PersistentVolume] = (),
+        classes: Iterable[StorageClass] = (),
+    ) -> None:
+        self._claims = {(claim.namespace, claim.name): claim for claim in claims}
+        self._volumes = {volume.name: volume for volume in volumes}
+        self._classes = {entry.name: entry for entry in classes}
+        # By the namespace and name of the claim that they are reserved for, or None.
+        self._reserved: dict[tuple[str, str] | None, list[PersistentVolume]] = defaultdict(list)
+        for _, volume in sorted(self._volumes.items()):
+            reference = volume.spec.claim_ref
+            self._reserved[(reference.namespace, reference.name) if reference else None].append(volume)
+
+    def needs_of(self, pod: PodSummary) -> Needs:
+        """Return the needs of a pod, including those of its volumes."""
+        needs = pod.needs
+        for name in dict.fromkeys(pod.state.pvc_names):
+            added = self._claim_needs(pod.namespace, name)
+            if added.problem:
+                return needs._replace(problem=f'PersistentVolumeClaim "{abbreviate(name)}" {added.problem}')
+            needs = needs._replace(rules=needs.rules + added.rules, unmodelled=needs.unmodelled or added.unmodelled)
+        return needs
+
+    def _claim_needs(self, namespace: str, name: str) -> Needs:
+        claim = self._claims.get((namespace, name))
+        if claim is None or claim.deleting:
+            return Needs(problem="is being deleted" if claim else "does not exist")
+        if claim.spec.volume_name and _BIND_COMPLETED in claim.metadata.annotations:
+            volume = self._volumes.get(claim.spec.volume_name)
+            if volume is None or volume.unreadable_reason:
+                return Needs(problem="is bound to a PersistentVolume that is missing or unreadable")
+            reason = f'cannot use the volume of PersistentVolumeClaim "{name}"'
+            all_terms = (_affinity_terms(volume), *_zone_terms(volume))
+            return Needs(rules=tuple(NodeRule(reason, terms) for terms in all_terms if terms != _EVERY_NODE))
+        storage_class = self._classes.get(_class_name(claim))
+        if claim.spec.volume_name or not storage_class or storage_class.volume_binding_mode != "WaitForFirstConsumer":
+            return Needs(problem="is not bound, and it does not wait for a node")
+        rules = [NodeRule(f'has no volume for PersistentVolumeClaim "{name}"', self._offers(claim, storage_class))]
+        if node := claim.metadata.annotations.get(_SELECTED_NODE):
+            reason = f'is not the node that was selected for PersistentVolumeClaim "{name}"'
+            rules.append(NodeRule(reason, ((Requirement(NODE_NAME, "In", (node,)),),)))
+        return Needs(
+            rules=tuple(rule for rule in rules if () not in rule.terms), unmodelled="an unbound PersistentVolumeClaim"
+        )
+
+    def _offers(self, claim: PersistentVolumeClaim, storage_class: StorageClass) -> tuple[Term, ...]:
+        """Return the nodes on which an unbound claim may get an existing volume or a new one."""
+        terms: list[Term] = []
+        if storage_class.provisioner != _NO_PROVISIONER:
+            if not storage_class.allowed_topologies:
+                return _EVERY_NODE
+            terms = [
+                tuple(Requirement(entry.key, "In", tuple(entry.values)) for entry in term.match_label_expressions)
+                for term in storage_class.allowed_topologies
+            ]
+        size = _size(claim.spec.resources.requests)
+        for volume in (*self._reserved[claim.namespace, claim.name], *self._reserved[None]):
+            if _class_name(volume) == storage_class.name and _size(volume.spec.capacity) >= size:
+                terms += _affinity_terms(volume)
+        return tuple(dict.fromkeys(terms))
+
+
+def _class_name(obj: PersistentVolume | PersistentVolumeClaim) -> str:
+    return obj.metadata.annotations.get(_LEGACY_CLASS, obj.spec.storage_class_name or "")
+
+
+def _size(resources: Mapping[str, str]) -> Decimal:
+    return parse_quantity(valid_quantities(resources).get("storage", "0"))
+
+
+def _affinity_terms(volume: PersistentVolume) -> tuple[Term, ...]:
+    return node_terms(volume.node_terms) if volume.node_terms else _EVERY_NODE
+
+
+def _zone_terms(volume: PersistentVolume) -> Iterable[tuple[Term, ...]]:
+    """Yield the allowed nodes for each zone or region label of a volume. Nodes without any such label are allowed."""
+    no_zone = tuple(Requirement(key, "DoesNotExist") for key in _ZONE_LABELS)
+    for key, alternative in _ZONE_LABELS.items():
+        zones = tuple(volume.metadata.labels.get(key, "").split("__"))
+        if all(zones):
+            by_alternative = (Requirement(key, "DoesNotExist"), Requirement(alternative, "In", zones))
+            yield no_zone, (Requirement(key, "In", zones),), by_alternative

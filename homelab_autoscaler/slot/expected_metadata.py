@@ -1,0 +1,59 @@
+"""What to expect of a Node before its machine is on. Cluster Autoscaler's templates and wake on demand share it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_autoscaler.slot.configured_metadata import configured_metadata
+from homelab_autoscaler.slot.remembered_node import RememberedNode
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_api.core import Taint
+    from homelab_api.v2alpha1 import Group, Node
+
+DEFAULT_LABELS: Final = {names.LABEL_OS: "linux", names.LABEL_ARCH: "amd64"}
+DEFAULT_PODS: Final = "110"
+"""The kubelet's default. Without a `pods` resource, no pod fits on a node."""
+
+TRANSIENT_TAINTS: Final = frozenset(
+    {
+        names.TAINT_TO_BE_DELETED,
+        names.TAINT_DELETION_CANDIDATE,
+        names.TAINT_DRAINING,
+        names.TAINT_RECLAIMED,
+        names.TAINT_RETURNING,
+    }
+)
+
+
+def bootable(slots: Sequence[Node]) -> Sequence[Node]:
+    """Return the slots that describe a pool. Paused machines count only if there are no others."""
+    return [slot for slot in slots if not slot.spec.paused] or slots
+
+
+def remembered_nodes(slots: Sequence[Node]) -> list[RememberedNode]:
+    """Return the records of the bootable slots."""
+    return [record for slot in bootable(slots) if (record := RememberedNode.read(slot))]
+
+
+def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
+    """Return the taints that remain on a node after it becomes usable, which pods must tolerate.
+
+    Readiness taints and the temporary taints of drains and reclaims are excluded. So are the keys in `taintsToRemove`,
+    unless the operator itself adds the taint.
+    """
+    readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
+    ignored_keys = {taint.key for slot in slots for taint in slot.spec.taints_to_remove}
+    described = group.spec.template.taints if group.spec.template else []
+    applied = [taint for slot in slots for taint in configured_metadata(slot, group).taints]
+    remembered = [taint for record in remembered_nodes(slots) for taint in record.taints]
+    taints: dict[tuple[str, str], Taint] = {}
+    for taint in (*described, *(applied if slots else group.spec.node_taints), *remembered):
+        identity = (taint.key, taint.effect)
+        is_ignored = taint.key in ignored_keys and taint not in applied
+        if identity not in readiness_taints and taint.key not in TRANSIENT_TAINTS and not is_ignored:
+            taints.setdefault(identity, taint)
+    return list(taints.values())
