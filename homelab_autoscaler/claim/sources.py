@@ -35,6 +35,8 @@ class ClaimSource:
         machine_already_running: Its claims take over a running machine instead of powering it on.
         never_powers_on: Its claims wait for a machine that is off, without a deadline, instead of powering it on.
         protects_from_scale_down: Cluster Autoscaler must not remove the node while the claim is active.
+        kept_by_provider: The provider never releases its claims, even if Cluster Autoscaler asks for it.
+        released_when_idle: Wake on demand releases its claims in a pool that is not offered to Cluster Autoscaler.
         resets_attempts: Its claims may start a machine whose recent startups all failed, and count as attempt 1.
         manager_only: An admission policy rejects its claims unless the manager creates them.
         cancelled_first: Its claims are released before others when Cluster Autoscaler lowers the target size.
@@ -51,6 +53,8 @@ class ClaimSource:
     machine_already_running: bool = False
     never_powers_on: bool = False
     protects_from_scale_down: bool = False
+    kept_by_provider: bool = False
+    released_when_idle: bool = False
     resets_attempts: bool = False
     manager_only: bool = False
     cancelled_first: bool = False
@@ -63,6 +67,7 @@ AUTOSCALER: Final = ClaimSource(
     call=Call.INCREASE_SIZE,
     description="Cluster Autoscaler",
     requested_by="cluster-autoscaler",
+    released_when_idle=True,
     cancelled_first=True,
     restored_after_power_cycle_test=True,
 )
@@ -76,6 +81,7 @@ SCHEDULE: Final = ClaimSource(
 ADOPTION: Final = ClaimSource(
     call=Call.ADOPT,
     description="the operator",
+    released_when_idle=True,
     machine_already_running=True,
     manager_only=True,
     restored_after_power_cycle_test=True,
@@ -102,12 +108,15 @@ WAKE_ON_DEMAND: Final = ClaimSource(
     call=Call.WAKE_ON_DEMAND,
     description="a pending pod",
     protects_from_scale_down=True,
+    kept_by_provider=True,
+    released_when_idle=True,
     manager_only=True,
 )
 MAINTENANCE: Final = ClaimSource(
     call=Call.MAINTENANCE,
     description="a maintenance wake",
     protects_from_scale_down=True,
+    kept_by_provider=True,
     manager_only=True,
 )
 SCALE_DOWNS: Final = tuple(

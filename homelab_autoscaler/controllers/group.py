@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
-from homelab_api.conditions import Severity, merge_conditions, new_condition
+from homelab_api.conditions import Severity, merge_conditions, new_condition, without_conditions
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState, Reason
@@ -39,6 +39,12 @@ log = structlog.get_logger(__name__)
 
 _MIN_REQUEUE_DELAY: Final = 0.01
 """Seconds to wait if the requeue time has already passed."""
+_AUTOSCALER_CONDITIONS: Final = (
+    GroupCondition.NO_CAPACITY,
+    GroupCondition.AUTOSCALER_CONNECTED,
+    GroupCondition.STARTUP_TAINT_UNKNOWN,
+)
+"""The conditions that only a pool that is offered to Cluster Autoscaler has."""
 
 
 class GroupReconciler:
@@ -103,6 +109,8 @@ class GroupReconciler:
         changes = [*self._pool_conditions(group, slots, claims), *self._freeze_conditions(group, active_freeze)]
         changes.insert(0, _ready_condition(group, slots, changes))
         merged = merge_conditions(group.status.conditions, changes, self._deps.clock.now())
+        if not group.uses_cluster_autoscaler:
+            merged = without_conditions(merged, *_AUTOSCALER_CONDITIONS)
         if merged != group.status.conditions:
             status["conditions"] = [entry.to_json() for entry in merged]
         if group.status.observed_generation != group.metadata.generation:

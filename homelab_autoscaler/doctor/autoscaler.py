@@ -14,6 +14,7 @@ from homelab_autoscaler.settings import Settings
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.doctor.state import DoctorState
 
 _DEFAULT_PROVISION_TIME: Final = timedelta(minutes=15)
@@ -23,6 +24,9 @@ _DEFAULT_PROVISION_TIME: Final = timedelta(minutes=15)
 def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
     """Check that Cluster Autoscaler is connected and that its flags suit the pools."""
     check = DoctorCheck.AUTOSCALER
+    if state.groups and state.target.autoscaler is None and not _offered_groups(state):
+        yield check.passed("Cluster Autoscaler is not needed, because every pool has wakeOnDemand.pods: All.")
+        return
     if state.autoscaler is None and state.target.autoscaler is None:
         yield check.skipped(
             "The chart's Cluster Autoscaler was not found. To check another one, add --autoscaler NAMESPACE/NAME."
@@ -37,12 +41,16 @@ def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
         return
     name = f"{state.autoscaler.namespace}/{state.autoscaler.name}"
     if state.autoscaler.spec.replicas == 0 and state.target.autoscaler is None:
-        yield check.skipped("Cluster Autoscaler is scaled to 0, so pending pods do not start machines.", name)
+        yield check.skipped("Cluster Autoscaler is scaled to 0, so it starts no machines for pending pods.", name)
         return
     problems = _find_problems(state, parse_flags(state.autoscaler))
     yield from [check.failed(message, name, fix=fix) for message, fix in problems] or [
         check.passed("The flags of Cluster Autoscaler match the pools.", name)
     ]
+
+
+def _offered_groups(state: DoctorState) -> list[Group]:
+    return [group for group in state.groups if group.uses_cluster_autoscaler]
 
 
 def _set_flag(flag: str) -> str:
@@ -51,7 +59,7 @@ def _set_flag(flag: str) -> str:
 
 def _find_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
     """Yield each problem and its fix."""
-    for group in state.groups:
+    for group in _offered_groups(state):
         for condition in group.status.conditions:
             if condition.type == GroupCondition.AUTOSCALER_CONNECTED and condition.status == "False":
                 yield f"Pool {group.name}: {condition.message}", "Check the logs of Cluster Autoscaler."
@@ -60,7 +68,7 @@ def _find_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Ite
             "Cluster Autoscaler does not use this operator as its cloud provider.",
             "Set --cloud-provider=externalgrpc, or install it with the Helm value clusterAutoscaler.enabled=true.",
         )
-    if missing_taints := describe_missing_startup_taints(flag_values, state.groups):
+    if missing_taints := describe_missing_startup_taints(flag_values, _offered_groups(state)):
         yield missing_taints, "Add the taints to the Helm value clusterAutoscaler.startupTaints."
     boot_limit = _duration_flag(flag_values, "max-node-provision-time", _DEFAULT_PROVISION_TIME)
     # The operator's own settings are not known here, so its defaults are assumed.

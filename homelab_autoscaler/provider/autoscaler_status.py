@@ -62,7 +62,7 @@ class AutoscalerCallTracker:
         # `_last_call` is lost on a restart. The previous condition shows whether an earlier leader was called.
         if self._last_call is None and (previous is None or previous.reason == "NeverCalled"):
             message = (
-                "Cluster Autoscaler has never connected, so only manual claims and schedules power on machines. To "
+                "Cluster Autoscaler has never connected, so it does not scale this pool. To "
                 "install it, set the Helm value clusterAutoscaler.enabled=true, or add the Kustomize component "
                 "config/components/cluster-autoscaler"
             )

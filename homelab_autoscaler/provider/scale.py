@@ -117,9 +117,9 @@ class Scaler:
             The claims that were deleted, and the failed claims that were marked as acknowledged.
 
         Raises:
-            CallError: INVALID_ARGUMENT or NOT_FOUND for a node outside the group, or FAILED_PRECONDITION below minSize;
-                nothing was changed. ABORTED or UNAVAILABLE if an API request failed; a retry deletes the remaining
-                claims.
+            CallError: INVALID_ARGUMENT or NOT_FOUND for a node outside the group, or FAILED_PRECONDITION below minSize
+                or for a node that the operator has woken; nothing was changed. ABORTED or UNAVAILABLE if an API request
+                failed; a retry deletes the remaining claims.
         """
         with self._locked(group_id):
             view = self._read_group(group_id)
@@ -131,7 +131,11 @@ class Scaler:
                     if target.warning:
                         warn(target.warning)
                 elif reason := _reason_to_keep(view, target.claim):
-                    warn(f"machine {target.claim.slot_name} is kept, because {reason}")
+                    message = f"machine {target.claim.slot_name} is kept, because {reason}"
+                    if source_of(target.claim).kept_by_provider and not ref.is_fake:
+                        # Only after an error does the autoscaler remove its taint, so that pods can use the node.
+                        raise CallError(ErrorCode.FAILED_PRECONDITION, f'group "{view.id}": {message}')
+                    warn(message)
                 else:
                     claims_by_uid[target.claim.uid] = target.claim
             claims = list(claims_by_uid.values())
@@ -182,7 +186,7 @@ class Scaler:
                 raise CallError(
                     ErrorCode.FAILED_PRECONDITION,
                     f'group "{view.id}": cannot decrease the target size ({view.target}) because every claim already '
-                    "has a node or is ready. Delete nodes instead",
+                    "has a node or is ready, or must be kept. Delete nodes instead",
                 )
         log.info("cancelled claims", group=view.id, delta=delta, slots=[claim.slot_name for claim in released])
         return released
@@ -383,6 +387,8 @@ def _reason_to_keep(view: GroupView, claim: NodeClaim) -> str | None:
     """Return why Cluster Autoscaler must not release the claim, or None if it may."""
     if claim.wants_machine and claim.spec.unsupported_reason:
         return f"its claim {claim.name} cannot be read ({claim.spec.unsupported_reason})"
+    if claim.wants_machine and source_of(claim).kept_by_provider:
+        return f"it is requested by {source_of(claim).description}"
     if claim.is_starting_up and any(carries_request(slot, claim) for slot in view.slots):
         return "a user has claimed it without an end"  # Deleting the claim would end the manual request.
     return None

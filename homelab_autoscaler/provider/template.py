@@ -77,7 +77,7 @@ def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
     """
     _, allocatable = _capacity_and_allocatable(group, slots, ())
     missing = [name for name in ("cpu", "memory") if not parse_quantity(allocatable[name])]
-    if not missing or not slots:
+    if not missing or not slots or not group.uses_cluster_autoscaler:
         return None
     return (
         f"the {' and '.join(missing)} capacity of the pool's machines is unknown, so Cluster Autoscaler cannot scale "

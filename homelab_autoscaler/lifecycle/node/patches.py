@@ -75,14 +75,20 @@ def drift_patch(node: CoreNode, slot: Node, group: Group | None, claim: NodeClai
     return patch
 
 
-def should_disable_scale_down(claim: NodeClaim | None, *, scheduled: bool) -> bool:
+def should_disable_scale_down(claim: NodeClaim | None, group: Group | None, *, scheduled: bool) -> bool:
     """Return whether Cluster Autoscaler must keep the machine, because a person or a schedule wants it on.
 
     Args:
         claim: The slot's active claim.
+        group: The slot's pool.
         scheduled: Whether a schedule currently wants the machine on, regardless of who created the claim.
     """
-    return scheduled or (claim is not None and source_of(claim).protects_from_scale_down)
+    if scheduled or claim is None:
+        return scheduled
+    source = source_of(claim)
+    if source.released_when_idle and group is not None and not group.uses_cluster_autoscaler:
+        return False  # This leaves the annotation to users, who set it to prevent the release.
+    return source.protects_from_scale_down
 
 
 def scale_down_patch(node: CoreNode, *, disable: bool) -> JsonObject:
@@ -117,7 +123,7 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     `should_disable_scale_down` for `scheduled`). It removes the operator's own cordon, the draining and returning
     taints, and the autoscaler's leftover cordon and deletion taints.
     """
-    annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, scheduled=scheduled))
+    annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, group, scheduled=scheduled))
     spec: JsonObject = {}
     if node.spec.unschedulable and not has_foreign_cordon(node):
         spec["unschedulable"] = None

@@ -136,7 +136,7 @@ class PoolState:
         return ObjectKey(namespace, name)
 
     def views(self) -> list[GroupView]:
-        """Return the views of all groups, sorted. A group that is being deleted is included while it has instances."""
+        """Return the views of all offered groups, sorted. One that is being deleted counts while it has instances."""
         with self.index.lock:
             self.index.prune_overlay()
             views = [self._view_or_none(group) for _, group in sorted(self.index.groups.objects.items())]
@@ -150,13 +150,16 @@ class PoolState:
             fresh: Rebuild the view, so that time-dependent conditions are evaluated again.
 
         Raises:
-            CallError: NOT_FOUND if the group does not exist.
+            CallError: NOT_FOUND if the group does not exist, or is not offered to the autoscaler.
         """
         with self.index.lock:
             self.index.prune_overlay()
             group = self.index.groups.objects.get(self.group_key(group_id))
             if group is None:
                 raise CallError(ErrorCode.NOT_FOUND, f'group "{group_id}" does not exist')
+            if not group.uses_cluster_autoscaler:
+                message = f'group "{group_id}" is scaled by the operator, because spec.wakeOnDemand.pods is All'
+                raise CallError(ErrorCode.NOT_FOUND, message)
             return self._view(group, fresh=fresh)
 
     def refresh(self) -> None:
@@ -210,7 +213,9 @@ class PoolState:
     # The methods below require the index lock.
 
     def _view_or_none(self, group: Group) -> GroupView | None:
-        """Return None if the view cannot be built. The autoscaler then leaves only this group alone."""
+        """Return None if the group is not offered or its view cannot be built. The autoscaler then leaves it alone."""
+        if not group.uses_cluster_autoscaler:
+            return None
         with SkipOnError(group, "the node groups of Cluster Autoscaler"):
             return self._view(group)
         return None

@@ -261,7 +261,7 @@ class SlotBackend:
         if snapshot.owning_claim is None or snapshot.owning_claim.phase is not ClaimPhase.READY:
             return
         scheduled = self._deps.schedules.requires_machine(snapshot.slot)
-        protect = should_disable_scale_down(snapshot.owning_claim, scheduled=scheduled)
+        protect = should_disable_scale_down(snapshot.owning_claim, snapshot.group, scheduled=scheduled)
         with suppress(ConflictError, NotFoundError):
             self._deps.node_writer.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 

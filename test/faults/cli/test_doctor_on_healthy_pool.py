@@ -1,5 +1,6 @@
 """`doctor` reports no problem at any point in the life of a healthy machine. Runs on virtual time."""
 
+from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.roles import AUTOSCALER
+from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 
 pytestmark = pytest.mark.faults
@@ -63,6 +65,29 @@ def test_doctor_passes_throughout_a_power_cycle(cluster, power_control):
     stays_healthy_until(cluster, "draining")
     stays_healthy_until(cluster, "off")
     assert cluster.power() == "off"
+
+
+def test_pool_with_wake_on_demand_reports_nothing_about_cluster_autoscaler(cluster):
+    def condition_types():
+        cluster.run(700)
+        return {entry.type for entry in cluster.get(Group, "pool").status.conditions}
+
+    about_autoscaler = {"AutoscalerConnected", "NoCapacity", "StartupTaintUnknown"}
+    cluster.assembly = replace(
+        cluster.assembly,
+        autoscaler_calls=AutoscalerCallTracker(cluster.clock),
+        startup_taint_warning=lambda _: "a flag is missing",
+    )
+    cluster.restart()
+    cluster.apply_group(template=None)
+    cluster.add_machine()
+    assert about_autoscaler <= condition_types()
+
+    cluster.apply_group(wakeOnDemand={"pods": "All"})
+    assert not about_autoscaler & condition_types()
+    findings = run_checks(read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,))))
+    assert [finding.status for finding in findings if "Cluster Autoscaler" in finding.message] == [CheckOutcome.PASS]
+    assert problems(cluster) == []
 
 
 def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
