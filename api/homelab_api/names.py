@@ -146,10 +146,13 @@ ANNOTATION_MANUAL_REQUEST: Final = f"{GROUP}/manual-request"
 """The UID of a manual claim without an end. If that claim fails, the operator claims the machine again."""
 ANNOTATION_SHED_CLAIM: Final = f"{GROUP}/shed-claim"
 """On a slot, JSON: the claim that is created again after a power cut. Remove it to leave the machine off."""
+ANNOTATION_MAINTENANCE: Final = f"{GROUP}/maintenance"
+"""JSON: since when the machine is off, and how its last maintenance wake ended."""
 OPERATOR_ONLY_ANNOTATIONS: Final = (
     ANNOTATION_SHED_CLAIM,
     ANNOTATION_MANUAL_REQUEST,
     ANNOTATION_REMEMBERED_NODE,
+    ANNOTATION_MAINTENANCE,
     ANNOTATION_POWERED_ON,
     ANNOTATION_PENDING_SHUTDOWN,
     ANNOTATION_SHUTDOWN_RECORD,

@@ -695,6 +695,11 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/maintenance'' in variables.after) || ''infra.homecluster.dev/maintenance''
+      in variables.before && variables.before[''infra.homecluster.dev/maintenance''] == variables.after[''infra.homecluster.dev/maintenance'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/maintenance. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/powered-on'' in variables.after) || ''infra.homecluster.dev/powered-on''
       in variables.before && variables.before[''infra.homecluster.dev/powered-on''] == variables.after[''infra.homecluster.dev/powered-on'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/powered-on. Remove it from

@@ -14,7 +14,7 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, ClaimPhase, LastClaim, Reason
-from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.claim.sources import SOURCES, source_of
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -102,7 +102,7 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
 
     A claim that became ready ends the streak, and a failed startup extends it. Any other outcome leaves it unchanged.
     That includes a claim that timed out before a power-on was requested, for example because its Job was denied or the
-    slot was locked.
+    slot was locked. It also includes a failed background claim, which must not use up the attempts of other sources.
 
     Args:
         claim: The finished claim.
@@ -113,9 +113,10 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
     status = claim.status
     excused_by_return = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
     startup_failed = claim.phase is ClaimPhase.FAILED and status.reason in STARTUP_FAILURE_REASONS
+    is_excused = excused_by_return or source_of(claim).is_background
     if status.ready_at is not None:
         attempt, streak_at = status.attempt, None
-    elif startup_failed and _was_startup_attempted(claim) and not excused_by_return:
+    elif startup_failed and _was_startup_attempted(claim) and not is_excused:
         attempt, streak_at = status.attempt, status.finished_at
     elif previous is not None:
         attempt, streak_at = previous.attempt, previous.streak_at

@@ -39,7 +39,8 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.lookup import ClaimReader, list_claims_for_slots
 from homelab_autoscaler.claim.names import claim_labels, claim_name, next_claim_name
-from homelab_autoscaler.claim.transitions import can_hand_over, demands_power_off
+from homelab_autoscaler.claim.sources import MANUAL
+from homelab_autoscaler.claim.transitions import can_hand_over, can_hand_over_to_user, demands_power_off
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
@@ -143,8 +144,8 @@ class ClaimRequest:
     delta: int | None = None
 
     def succeeding(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
-        """Return this request as a handover, if one of the slot's claims is released and allows that."""
-        predecessor = next(filter(can_hand_over, claims), None)
+        """Return this request as a handover, if one of the slot's claims allows that."""
+        predecessor = next(filter(can_hand_over_to_user if self.source is MANUAL else can_hand_over, claims), None)
         return replace(self, handover_from=predecessor.uid) if predecessor else self
 
 

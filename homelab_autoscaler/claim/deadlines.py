@@ -7,13 +7,19 @@ be retried. See docs/design/claims.md.
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import ClaimPhase
+from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.phase import has_foreign_cordon
 
 if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.settings import Settings
+
+MAX_CORDON_WAIT: Final = timedelta(hours=24)
+"""How long a cordon by a user or another controller can delay a claim's startup deadline or expiry."""
 
 
 def awaits_startup_retry(claim: NodeClaim) -> bool:
@@ -43,6 +49,17 @@ def is_expired(claim: NodeClaim, now: datetime) -> bool:
     """Return whether `spec.expiresAt` has passed while the claim still requests its machine."""
     expires_at = claim.spec.expires_at
     return claim.wants_machine and expires_at is not None and now >= expires_at
+
+
+def cordon_extension_end(claim: NodeClaim, node: CoreNode | None, now: datetime) -> datetime | None:
+    """Return until when another controller's cordon keeps the claim from ending, or None if it does not.
+
+    Tools such as kured cordon a node before they upgrade or reboot it, and uncordon it afterwards.
+    """
+    expires_at = claim.spec.expires_at
+    if not (claim.wants_machine and source_of(claim).extended_by_cordon and node and has_foreign_cordon(node)):
+        return None
+    return expires_at + MAX_CORDON_WAIT if expires_at and now < expires_at + MAX_CORDON_WAIT else None
 
 
 def stuck_timeout(claim: NodeClaim, slot: Node | None, settings: Settings) -> timedelta:

@@ -45,6 +45,10 @@ class ClaimSource:
         cancels_schedule_skip: One of its claims makes a schedule stop skipping the current window.
         restored_after_power_cycle_test: The operator recreates its claim after `power test` has tested the machine. If
             False, `power test` does not test a machine that has such a claim.
+        yields_to_users: A user's claim takes its machine over, instead of being rejected as a second claim.
+        is_background: Its claims run a machine that no workload has requested. Every source may take the machine
+            over. Cluster Autoscaler sees a free slot, and a failed boot does not count towards the slot's attempts.
+        extended_by_cordon: Its claims outlast their expiry while another controller has cordoned the node.
     """
 
     call: Call
@@ -61,6 +65,9 @@ class ClaimSource:
     early_deletion_is_deliberate: bool = False
     cancels_schedule_skip: bool = False
     restored_after_power_cycle_test: bool = False
+    yields_to_users: bool = False
+    is_background: bool = False
+    extended_by_cordon: bool = False
 
 
 AUTOSCALER: Final = ClaimSource(
@@ -103,6 +110,7 @@ MANUAL_POWER_ON: Final = ClaimSource(
     protects_from_scale_down=True,
     resets_attempts=True,
     manager_only=True,
+    yields_to_users=True,
 )
 WAKE_ON_DEMAND: Final = ClaimSource(
     call=Call.WAKE_ON_DEMAND,
@@ -115,6 +123,9 @@ WAKE_ON_DEMAND: Final = ClaimSource(
 MAINTENANCE: Final = ClaimSource(
     call=Call.MAINTENANCE,
     description="a maintenance wake",
+    yields_to_users=True,
+    is_background=True,
+    extended_by_cordon=True,
     protects_from_scale_down=True,
     kept_by_provider=True,
     manager_only=True,

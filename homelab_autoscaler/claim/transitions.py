@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
+from homelab_autoscaler.claim.sources import source_of
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -109,5 +110,12 @@ def demands_power_off(claim: NodeClaim) -> bool:
 
 
 def can_hand_over(claim: NodeClaim) -> bool:
-    """Return whether the claim was released, but a new claim may still take over its machine without a power cycle."""
-    return claim.active and claim.deleting and not demands_power_off(claim) and not claim.status.shutdown_job_name
+    """Return whether any source may take over the claim's machine: it is a background claim, or was just released."""
+    if claim.wants_machine:
+        return source_of(claim).is_background
+    return claim.active and not demands_power_off(claim) and not claim.status.shutdown_job_name
+
+
+def can_hand_over_to_user(claim: NodeClaim) -> bool:
+    """Return whether a user's claim may take over the claim's machine."""
+    return can_hand_over(claim) or (claim.wants_machine and source_of(claim).yields_to_users)

@@ -14,7 +14,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.pause import MAX_CORDON_PAUSE
+from homelab_autoscaler.lifecycle.pause import MAX_CORDON_WAIT
 from homelab_autoscaler.phase import has_foreign_cordon
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ def node_not_ready(node_name: str) -> Condition:
 
 def startup_paused(node_name: str) -> Condition:
     """Return the condition for a startup whose timers are paused by a cordon that the operator did not set."""
-    hours = MAX_CORDON_PAUSE.total_seconds() / 3600
+    hours = MAX_CORDON_WAIT.total_seconds() / 3600
     message = (
         f"A user or another controller has cordoned node {node_name}, for example to upgrade it. The machine stays on "
         f"for up to {hours:.0f} hours. When the work is done, run `kubectl uncordon {node_name}`."

@@ -3,7 +3,7 @@
 | Cause | The pause ends |
 |---|---|
 | A freeze or a dry run | with the freeze or dry run |
-| A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_PAUSE` |
+| A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_WAIT` |
 | The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |
 
 The last two causes are *node waits*. A node wait survives a reboot that takes at most one boot window.
@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
-from homelab_autoscaler.claim.deadlines import boot_window, is_past_deadline
+from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
-MAX_CORDON_PAUSE: Final = timedelta(hours=24)
 _MIN_REMAINING: Final = timedelta(minutes=1)
 """The time that a claim has left at least, if the start of the pause is unknown. The operator may have been down."""
 _UNKNOWN_END: Final = "unknown"
@@ -149,7 +148,7 @@ def cordon_pause_end(snapshot: SlotSnapshot) -> datetime | None:
     if snapshot.power is PowerState.OFF and not _is_rebooting(snapshot, claim):
         return None
     wait = _recorded_wait(claim)
-    end = min(wait.since if wait else snapshot.now, snapshot.now).replace(microsecond=0) + MAX_CORDON_PAUSE
+    end = min(wait.since if wait else snapshot.now, snapshot.now).replace(microsecond=0) + MAX_CORDON_WAIT
     return end if snapshot.now < end else None
 
 

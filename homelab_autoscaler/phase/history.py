@@ -34,6 +34,7 @@ _PHASES_BEFORE_BOOT: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
 _PHASES_AFTER_BOOT: Final = frozenset({SlotPhase.BOOTING, SlotPhase.READY})
 _NO_SHUTDOWN_BEFORE_OFF: Final = (None, DisplayStatus.PENDING, DisplayStatus.UNMANAGED, DisplayStatus.RECLAIMED)
 """A slot can go from these display statuses to Off although its machine was off all the time."""
+_FAILED_BOOT_SHUTDOWN_TIME: Final = timedelta(hours=1)
 
 
 class HistoryLimits(Protocol):
@@ -173,6 +174,17 @@ def next_history_expiry(status: SlotStatus, limits: HistoryLimits) -> datetime |
     """Return when the oldest history entry expires, or None if there are no entries."""
     times = [transition.at for transition in status.recent_transitions] + status.recent_activations
     return min(times) + timedelta(seconds=limits.history_window) if times else None
+
+
+def last_running_at(status: SlotStatus) -> datetime | None:
+    """Estimate when the machine was last on, or return None if it never was.
+
+    The shutdown after a failed boot does not count. The history then has only the last successful startup.
+    """
+    last, shutdown_at = status.last_claim, status.last_shutdown_time
+    if last is None or last.reached_ready or last.finished_at is None or shutdown_at is None:
+        return shutdown_at
+    return status.last_startup_time if shutdown_at < last.finished_at + _FAILED_BOOT_SHUTDOWN_TIME else shutdown_at
 
 
 def _activation_fields(status: SlotStatus, activations: list[datetime]) -> JsonObject:

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.claim.sources import AUTOSCALER, MANUAL_POWER_ON, source_of
-from homelab_autoscaler.claim.transitions import can_hand_over
+from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
+from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.webhook.rejection import reject
@@ -89,8 +89,7 @@ class ClaimValidator:
         if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
         for other in self._claims_of_slot(claim.namespace, claim.slot_name):
-            is_replaceable = can_hand_over(other) or (other.wants_machine and source_of(other) is MANUAL_POWER_ON)
-            if other.active and other.name != claim.name and not is_replaceable:
+            if other.active and other.name != claim.name and not can_hand_over_to_user(other):
                 yield FieldCause(
                     "spec.slotRef",
                     f'Forbidden: slot "{slot.name}" already has an active NodeClaim. A slot can have only one, so use '

@@ -288,6 +288,8 @@ class SlotCondition(ConditionType):
     NODE_METADATA_DROPPED = "NodeMetadataDropped", Polarity.NOTICE_IF_TRUE
     NODE_METADATA_SKIPPED = "NodeMetadataSkipped", Polarity.NOTICE_IF_TRUE
     NODE_CAPACITY_MISMATCH = "NodeCapacityMismatch", Polarity.NOTICE_IF_TRUE
+    MAINTENANCE_BOOT_FAILED = "MaintenanceBootFailed", Polarity.PROBLEM_IF_TRUE
+    MAINTENANCE_BLOCKED = "MaintenanceBlocked", Polarity.PROBLEM_IF_TRUE
     CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE
     TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
     AGENT_NOT_READY = "AgentNotReady", Polarity.PROBLEM_IF_TRUE
@@ -301,6 +303,7 @@ class GroupCondition(ConditionType):
     MASS_FAILURE = "MassFailure", Polarity.PROBLEM_IF_TRUE
     REQUEST_DENIED = "RequestDenied", Polarity.PROBLEM_IF_TRUE
     NO_CAPACITY = "NoCapacity", Polarity.PROBLEM_IF_TRUE
+    INVALID_MAINTENANCE = "InvalidMaintenance", Polarity.PROBLEM_IF_TRUE
     STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown", Polarity.PROBLEM_IF_TRUE
     AUTOSCALER_CONNECTED = "AutoscalerConnected", Polarity.NEUTRAL
     FROZEN = "Frozen", Polarity.NOTICE_IF_TRUE, "FreezeUnreadable", "NewerSchema"

@@ -76,7 +76,8 @@ class NodeClaimSpec(Spec):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            "!has(self.expiresAt) || !has(self.request) || self.request.call in ['Manual', 'ManualPowerOn']",
+            "!has(self.expiresAt) || !has(self.request) || "
+            "self.request.call in ['Manual', 'ManualPowerOn', 'Maintenance']",
             "spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt",
             # This message leaves out the value of expiresAt. The API server cannot bound the length of a timestamp
             # converted to a string, and would reject the CRD.
@@ -103,7 +104,7 @@ class NodeClaimSpec(Spec):
     Without a deadline, a startup that never begins blocks the slot indefinitely.
     """
     expires_at: Time | None = None
-    """When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is deleted."""
+    """When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts until it is deleted."""
     max_node_provision_time: Annotated[Duration | None, max_duration()] = None
     """The pool's `maxNodeProvisionTime` when the claim was created."""
     ttl_seconds_after_finished: Annotated[int, Bounds(minimum=0, maximum=_MAX_INT32)] = 3600

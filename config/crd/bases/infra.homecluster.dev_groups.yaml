@@ -368,25 +368,22 @@ spec:
                 type: object
                 properties:
                   afterOff:
-                    description: How long a machine may stay off before it is booted.
-                    x-kubernetes-int-or-string: true
+                    description: How long a machine may stay off before it is booted, for example `14d` or `36h`.
                     maxLength: 32
+                    x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,4}d)?([0-9]{1,5}([.][0-9]{1,9})?h)?([0-9]{1,7}m)?([0-9]{1,8}([.][0-9]{1,9})?s)?$')
+                      message: 'not a duration: use whole days, hours or both, such as 14d, 36h or 1d12h'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use whole days, hours or
+                        both, such as 14d, 36h or 1d12h'''
                     - rule: type(self) != string || self.matches('[1-9]')
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('87600h')
-                      message: 'too long: use at most 87600h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
                     default: 336h0m0s
                   duration:
-                    description: How long the machine stays on.
+                    description: How long the machine stays on once it is ready, at most 24h. The end of a window
+                      does not shorten it.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
@@ -403,6 +400,40 @@ spec:
                       message: 'too long: use at most 24h'
                       messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
                     default: 1h0m0s
+                  windows:
+                    description: When a machine may be booted. Empty means at any time.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        days:
+                          description: Days on which the window starts, for example `mon-fri`. Empty means every
+                            day.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 316
+                          x-kubernetes-list-type: atomic
+                          maxItems: 7
+                        from:
+                          description: Start time (inclusive), for example `"22:30"`.
+                          type: string
+                          maxLength: 16
+                        to:
+                          description: End time (exclusive). Use `"24:00"` for midnight. A time before `from` is
+                            on the next day.
+                          type: string
+                          maxLength: 16
+                      required:
+                      - from
+                      - to
+                    x-kubernetes-list-type: atomic
+                    maxItems: 64
+                  timezone:
+                    description: Time zone of the windows, for example `Europe/Berlin`.
+                    type: string
+                    maxLength: 64
+                    default: UTC
               minSize:
                 description: Minimum number of machines that Cluster Autoscaler keeps requested.
                 type: integer

@@ -154,8 +154,8 @@ spec:
                 format: date-time
                 maxLength: 64
               expiresAt:
-                description: When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is
-                  deleted.
+                description: When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts
+                  until it is deleted.
                 type: string
                 format: date-time
                 maxLength: 64
@@ -201,7 +201,8 @@ spec:
             - slotRef
             - request
             x-kubernetes-validations:
-            - rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'']'
+            - rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'',
+                ''Maintenance'']'
               message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
               messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call
                 + ''": remove expiresAt'''

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
@@ -119,9 +118,7 @@ def _create_claim(
     factory = ClaimFactory(client, clock, read_settings(flag_values={}))
     try:
         claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-        kept_on = next((entry for entry in claims if entry.wants_machine and source_of(entry) is MANUAL_POWER_ON), None)
-        request = replace(request, handover_from=kept_on.uid) if kept_on else request.succeeding(claims)
-        created = factory.create(slot, request, read_at=read_at)
+        created = factory.create(slot, request.succeeding(claims), read_at=read_at)
     except SlotUnavailableError as error:
         raise CommandError(str(error)) from error
     if created.spec.expires_at != expires_at:

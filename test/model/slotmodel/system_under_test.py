@@ -231,7 +231,7 @@ class SystemUnderTest:
         self.context = ReconcileContext()
         schedule_clock.install_clock(patch, self.context)
         pauses = tuple(timedelta(seconds=TICK * ticks) for ticks in RETURN_PAUSES)
-        patch.setattr(pause, "MAX_CORDON_PAUSE", timedelta(seconds=CORDON_PAUSE_TICKS * TICK))
+        patch.setattr(pause, "MAX_CORDON_WAIT", timedelta(seconds=CORDON_PAUSE_TICKS * TICK))
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
         patch.setattr(Ejector, "_start_or_check_timeout", lambda ejector, uid: self.context.are_pods_late())
         manager = _Manager(self.context)

@@ -29,11 +29,11 @@ from homelab_api.fivespot.v1beta1.scheduled_machine import (
     ScheduledMachineStatus,
     ScheduleException,
     SpotScheduleStatus,
-    TimeWindow,
     Windows,
     WorkloadClusterRef,
     enabled_patch,
 )
+from homelab_api.time_window import TimeWindow
 
 __all__ = [
     "ANNOTATION_ABANDON",

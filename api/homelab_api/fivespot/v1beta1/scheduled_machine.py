@@ -25,6 +25,7 @@ from homelab_api.schema import (
     Nullable,
     OneOf,
 )
+from homelab_api.time_window import TimeWindow
 from homelab_api.v2alpha1.enums import Call
 from homelab_api.v2alpha1.nodeclaim import SlotRef
 
@@ -63,17 +64,6 @@ _MAX_ANNOTATION_LENGTH: Final = 256 * 1024
 ShortString: TypeAlias = Annotated[str, Bounds(max_length=316)]
 _Ranges: TypeAlias = Annotated[list[str], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
 _AnnotationValue: TypeAlias = Annotated[str, Bounds(max_length=_MAX_ANNOTATION_LENGTH)]
-
-
-class TimeWindow(KubeModel):
-    """A time range within a day, in wall-clock minutes."""
-
-    days: Annotated[list[ShortString], ListType("atomic"), Bounds(max_items=7)] = Field(default_factory=list)
-    """Days on which the window starts, for example `mon-fri`. Empty means every day."""
-    from_: Annotated[str, Bounds(max_length=16)] = Field(alias="from")
-    """Start time (inclusive), for example `"22:30"`."""
-    to: Annotated[str, Bounds(max_length=16)]
-    """End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day."""
 
 
 class ScheduleException(KubeModel):

@@ -166,22 +166,19 @@ spec:
                   properties:
                     afterOff:
                       default: '336h0m0s'
-                      description: 'How long a machine may stay off before it is booted.'
+                      description: 'How long a machine may stay off before it is booted, for example `14d` or `36h`.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'not a duration: use whole days, hours or both, such as 14d, 36h or 1d12h'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use whole days, hours or both, such as 14d, 36h or 1d12h'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,4}d)?([0-9]{1,5}([.][0-9]{1,9})?h)?([0-9]{1,7}m)?([0-9]{1,8}([.][0-9]{1,9})?s)?$'')'
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
-                        - message: 'too long: use at most 87600h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                     duration:
                       default: '1h0m0s'
-                      description: 'How long the machine stays on.'
+                      description: 'How long the machine stays on once it is ready, at most 24h. The end of a window does not shorten it.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -194,6 +191,38 @@ spec:
                         - message: 'too long: use at most 24h'
                           messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
                           rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                    timezone:
+                      default: UTC
+                      description: 'Time zone of the windows, for example `Europe/Berlin`.'
+                      maxLength: 64
+                      type: string
+                    windows:
+                      description: 'When a machine may be booted. Empty means at any time.'
+                      items:
+                        properties:
+                          days:
+                            description: 'Days on which the window starts, for example `mon-fri`. Empty means every day.'
+                            items:
+                              maxLength: 316
+                              type: string
+                            maxItems: 7
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          from:
+                            description: 'Start time (inclusive), for example `"22:30"`.'
+                            maxLength: 16
+                            type: string
+                          to:
+                            description: 'End time (exclusive). Use `"24:00"` for midnight. A time before `from` is on the next day.'
+                            maxLength: 16
+                            type: string
+                        required:
+                          - from
+                          - to
+                        type: object
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
                   type: object
                 manualPowerOn:
                   description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
@@ -878,7 +907,7 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
                       rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                 expiresAt:
-                  description: 'When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is deleted.'
+                  description: 'When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts until it is deleted.'
                   format: date-time
                   maxLength: 64
                   type: string
@@ -1009,7 +1038,7 @@ spec:
                   message: 'spec.expiresAt is only allowed if spec.request.call is Manual: remove expiresAt'
                   messageExpression: '''spec.expiresAt is only allowed if spec.request.call is "Manual", not "'' + self.request.call + ''": remove expiresAt'''
                   reason: FieldValueForbidden
-                  rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'']'
+                  rule: '!has(self.expiresAt) || !has(self.request) || self.request.call in [''Manual'', ''ManualPowerOn'', ''Maintenance'']'
             status:
               default:
                 observedGeneration: -1

@@ -1,0 +1,170 @@
+"""Decides when each machine of a pool gets its next maintenance wake, or what blocks it.
+
+The functions are pure. The controller, dry run and `explain` all call them. See docs/design/maintenance-wake.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1beta1 import Windows
+from homelab_api.meta import format_time
+from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.sources import MAINTENANCE
+from homelab_autoscaler.maintenance.record import INTERRUPTIONS, MaintenanceRecord, current_record, is_wake
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.schedule.window import is_window_open, next_change
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.lock import read_lock
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_api.v2alpha1 import Group, Maintenance
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.schedule.validation import FieldError
+    from homelab_autoscaler.settings import Settings
+
+_FIRST_RETRY_DELAY: Final = timedelta(hours=12)
+_MIN_RETRY_DELAY: Final = timedelta(hours=1)
+_MAX_DOUBLINGS: Final = 10
+
+
+@dataclass(frozen=True, slots=True)
+class NextWake:
+    """The next maintenance wake of a machine that is off.
+
+    Attributes:
+        off_since: When the machine was last in the cluster.
+        due_at: When the machine has been off for `afterOff`, and the delay after a boot that did not succeed is over.
+        at: The earliest time from now on at which the wake is due and a window is open. None if the windows are
+            invalid.
+        blocked_by: What would prevent the wake now, worded to follow "because". "" if nothing does.
+    """
+
+    off_since: datetime
+    due_at: datetime
+    at: datetime | None
+    blocked_by: str = ""
+
+    def starts_at(self, now: datetime) -> bool:
+        """Return whether the machine is to be claimed now."""
+        return self.at is not None and self.at <= now and not self.blocked_by
+
+
+def plan_wakes(snapshots: Sequence[SlotSnapshot], settings: Settings) -> dict[str, NextWake]:
+    """Return the next wake of each machine that is off, by slot name. At most one of them starts now.
+
+    Args:
+        snapshots: All slots of one pool. The result is empty if the pool has no `spec.maintenance`.
+        settings: The operator's settings.
+    """
+    wakes = {snapshot.slot.name: wake for snapshot in snapshots if (wake := next_wake(snapshot, settings))}
+    if not wakes:
+        return {}
+    now = max(snapshot.now for snapshot in snapshots)
+    blocker = _pool_blocker(snapshots)
+    # A machine whose boot failed is due again later than the others, so it cannot starve them.
+    for name, wake in sorted(wakes.items(), key=lambda entry: (entry[1].due_at, entry[0])):
+        if not wake.starts_at(now):
+            continue
+        wakes[name] = replace(wake, blocked_by=blocker)
+        blocker = blocker or f"machine {name} is woken first, and a pool wakes one machine at a time"
+    return wakes
+
+
+def next_wake(snapshot: SlotSnapshot, settings: Settings) -> NextWake | None:
+    """Return the machine's next wake regardless of the other machines. None if it is on or has no maintenance."""
+    group, claim = snapshot.group, snapshot.owning_claim
+    if group is None or group.spec.maintenance is None or snapshot.is_kubelet_running or (claim and claim.active):
+        return None
+    spec, record = group.spec.maintenance, current_record(snapshot)
+    off_since = snapshot.now if record.was_on else record.off_since
+    due_at = max(filter(None, (off_since + spec.after_off, _retry_at(snapshot, record, spec))))
+    if errors := validate_maintenance(spec):
+        return NextWake(off_since, due_at, None, str(errors[0]))
+    at = next_open_time(spec, max(due_at, snapshot.now))
+    return NextWake(off_since, due_at, at, _slot_blocker(snapshot, group, settings))
+
+
+def wake_request(group: Group) -> ClaimRequest:
+    """Return the parameters of a maintenance claim. It gets its expiry when the machine is ready."""
+    return ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time)
+
+
+def validate_maintenance(spec: Maintenance) -> list[FieldError]:
+    """Return the errors in the windows and the time zone."""
+    return validate_windows(_windows(spec), "spec.maintenance")
+
+
+def next_open_time(spec: Maintenance, when: datetime) -> datetime | None:
+    """Return the first time from `when` on at which a window is open, or None if the windows are invalid."""
+    try:
+        calendar = parse_schedule(_windows(spec))
+    except ValueError:
+        return None
+    if not spec.windows or is_window_open(calendar, when):
+        return when
+    opening = next_change(calendar, when)
+    return opening.at if opening else None
+
+
+def _windows(spec: Maintenance) -> Windows:
+    return Windows(windows=spec.windows, timezone=spec.timezone)
+
+
+def _retry_at(snapshot: SlotSnapshot, record: MaintenanceRecord, spec: Maintenance) -> datetime | None:
+    """Return the end of the delay after a boot that failed or was cancelled, or None if there was none.
+
+    The claim of another source counts too, so that a wake neither undoes an `unclaim` nor competes with a retry.
+    """
+    last, missed = snapshot.slot.status.last_claim, [record.missed_at]
+    if last is not None and not last.reached_ready and last.reason not in INTERRUPTIONS:
+        missed.append(last.finished_at)
+    missed_at = max((at for at in missed if at is not None and at <= snapshot.now), default=None)
+    delay = _FIRST_RETRY_DELAY * (1 << min(max(record.failures - 1, 0), _MAX_DOUBLINGS))
+    return missed_at and missed_at + max(min(delay, spec.after_off), _MIN_RETRY_DELAY)
+
+
+def _slot_blocker(snapshot: SlotSnapshot, group: Group, settings: Settings) -> str:
+    """Return why the slot may not be claimed for maintenance now, or "". A dry run does not count."""
+    slot, now = snapshot.slot, snapshot.now
+    if not snapshot.is_reclaimed and (freeze := find_active_freeze(group, now, dry_run=False)):
+        return freeze.message
+    inputs = AvailabilityInput(slot, snapshot.claims, snapshot.jobs, snapshot.node, snapshot.is_reclaimed, group=group)
+    if obstacle := next(find_obstacles(inputs, now, settings), None):
+        return obstacle.message
+    schedules = SlotSchedules(ScheduleStateCache())
+    closed, lock, grace_end = (
+        schedules.find_closed(snapshot.schedules, now),
+        read_lock(slot),
+        snapshot.return_grace_until,
+    )
+    is_locked = lock is not None and now < lock.expires_at(now, settings.lock_timeout, settings.lock_hold_limit)
+    blockers = (
+        closed and closed.message,
+        schedules.requires_machine(snapshot.schedules, now) and "its schedule decides whether it is on in this window",
+        grace_end and f"its owner has just returned it, and may use it until {format_time(grace_end)}",
+        snapshot.owning_claim is not None and "its last claim is still being cleaned up",
+        is_locked and "its slot is locked",
+        snapshot.needs_takeover and "its slot has not been taken over from the previous controller yet",
+        group.deleting and "its Group is being deleted",
+    )
+    return next((blocker for blocker in blockers if isinstance(blocker, str)), "")
+
+
+def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
+    """Return why no machine of the pool may be woken now, or ""."""
+    for snapshot in snapshots:
+        claim = snapshot.owning_claim
+        # A force-deleted claim leaves only a pending shutdown, which does not name its source.
+        if (claim is not None and is_wake(claim)) or (snapshot.orphaned_shutdown and snapshot.is_kubelet_running):
+            return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"
+    requested = sum(any(claim.wants_machine for claim in snapshot.claims) for snapshot in snapshots)
+    max_size = snapshots[0].group.spec.max_size if snapshots[0].group else None
+    return f"the pool is at its spec.maxSize of {max_size}" if max_size is not None and requested >= max_size else ""
