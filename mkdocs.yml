@@ -81,6 +81,7 @@ nav:
           - guides/reclaim-agent.md
           - guides/boot-throttling.md
           - guides/storage.md
+          - guides/ups.md
       - Monitor:
           - guides/web-ui.md
           - guides/energy.md

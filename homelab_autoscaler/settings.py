@@ -176,6 +176,8 @@ class Settings(BaseModel):
     """A mass failure affects at least this many machines."""
     mass_failure_stagger: Seconds = 10.0
     """Time between operations that resume after a mass failure."""
+    ups_poll: Seconds = 2.0
+    """Interval for reading a UPS."""
 
     # History
     max_transitions: Count = 32

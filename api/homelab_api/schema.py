@@ -135,10 +135,11 @@ NAME_FITS_LABEL: Final = CelRule(
 )
 
 
-def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
+def pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
     """Return a rule that requires a match. `expected` describes a valid value, for example "a quantity"."""
+    escaped = pattern.replace("\\", "\\\\")
     return CelRule(
-        f"self.matches('{pattern}')",
+        f"self.matches('{escaped}')",
         f"not {expected}: {fix}",
         f"'\"' + self + '\" is not {expected}: {fix}'",
     )
@@ -163,7 +164,7 @@ def _is_key(key: str) -> str:
 DnsLabel: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
-    _pattern_rule(
+    pattern_rule(
         f"^{_DNS_LABEL}$",
         "a valid name",
         "use lower-case letters, digits and dashes, with a letter or digit at each end",
@@ -172,18 +173,18 @@ DnsLabel: TypeAlias = Annotated[
 DnsSubdomain: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
-    _pattern_rule(f"^{_DNS_SUBDOMAIN}$", "a valid name", _DNS_SUBDOMAIN_FIX),
+    pattern_rule(f"^{_DNS_SUBDOMAIN}$", "a valid name", _DNS_SUBDOMAIN_FIX),
 ]
 NameOrEmpty: TypeAlias = Annotated[
     str,
     Bounds(max_length=253),
-    _pattern_rule(f"^({_DNS_SUBDOMAIN})?$", "a valid name", _DNS_SUBDOMAIN_FIX),
+    pattern_rule(f"^({_DNS_SUBDOMAIN})?$", "a valid name", _DNS_SUBDOMAIN_FIX),
 ]
 """The name of an object. An empty string is the same as omitting the field."""
 GroupName: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
-    _pattern_rule(
+    pattern_rule(
         f"^{_DNS_SUBDOMAIN}$",
         "a valid Group name",
         "use at most 63 lower-case letters, digits, dashes and dots",
@@ -193,12 +194,12 @@ GroupName: TypeAlias = Annotated[
 KindName: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
-    _pattern_rule("^[A-Z][A-Za-z0-9]*$", "a kind", "use letters and digits, with an upper-case letter first"),
+    pattern_rule("^[A-Z][A-Za-z0-9]*$", "a kind", "use letters and digits, with an upper-case letter first"),
 ]
 LabelValue: TypeAlias = Annotated[
     str,
     Bounds(max_length=63),
-    _pattern_rule(
+    pattern_rule(
         f"^{_LABEL_VALUE}$",
         "a valid label value",
         "use letters, digits, dashes, dots and underscores, with a letter or digit at each end",
@@ -242,7 +243,7 @@ _QUANTITY_FIX: Final = 'use a number with an optional unit and no space, such as
 Quantity: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=32),
-    _pattern_rule(
+    pattern_rule(
         "^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([eE][+-]?[0-9]{1,2}|[numkMGTPE]|[KMGTPE]i)?$", "a quantity", _QUANTITY_FIX
     ),
 ]
@@ -267,7 +268,7 @@ ResourceList: TypeAlias = Annotated[dict[str, _IntOrQuantity], Bounds(max_proper
 DecimalOrEmpty: TypeAlias = Annotated[
     str,
     Bounds(max_length=32),
-    _pattern_rule(
+    pattern_rule(
         "^(([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][+-]?[0-9]{1,2})?)?$",
         "a decimal number",
         'use a quoted number such as "0.5" or "0.012"',
@@ -277,23 +278,23 @@ DecimalOrEmpty: TypeAlias = Annotated[
 Rate: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=16),
-    _pattern_rule("^[0-9]+([.][0-9]+)?$", "a rate", 'use a quoted decimal number, such as "0.012"'),
+    pattern_rule("^[0-9]+([.][0-9]+)?$", "a rate", 'use a quoted decimal number, such as "0.012"'),
 ]
 DECIMAL_PATTERN: Final = "^-?[0-9]+([.][0-9]+)?$"
 Decimal: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=32),
-    _pattern_rule(DECIMAL_PATTERN, "a number", 'use a quoted decimal number, such as "0.15" or "-20"'),
+    pattern_rule(DECIMAL_PATTERN, "a number", 'use a quoted decimal number, such as "0.15" or "-20"'),
 ]
 Currency: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=16),
-    _pattern_rule("^[A-Z]{3}$", "a currency", "use a three-letter code, such as EUR"),
+    pattern_rule("^[A-Z]{3}$", "a currency", "use a three-letter code, such as EUR"),
 ]
 ZoneName: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=64),
-    _pattern_rule("^[A-Z][-+A-Za-z0-9_/]*$", "a time zone", "use an IANA name such as Europe/Berlin, or UTC"),
+    pattern_rule("^[A-Z][-+A-Za-z0-9_/]*$", "a time zone", "use an IANA name such as Europe/Berlin, or UTC"),
 ]
 
 _IS_DURATION: Final = "self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')"

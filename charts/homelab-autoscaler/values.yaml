@@ -110,6 +110,10 @@ prometheusSchedules:
   # Servers that PrometheusSpotSchedules may query, by name. Each has a `url`, and optionally the `secretName` of a Secret in the operator's namespace with `ca.crt`, and `token` or `username` and `password`.
   servers: {}
 
+ups:
+  # NUT servers that pools may use in `spec.ups`. Each has an `address`, such as `ups.lan:3493`, and optionally the `secretName` of a Secret in the operator's namespace with `username` and `password`.
+  servers: []
+
 serviceMonitor:
   # Create a ServiceMonitor. Requires the Prometheus Operator.
   enabled: false

@@ -46,10 +46,19 @@ _NAME_LABEL = '"app.kubernetes.io/name":"%s"'
 _PROMETHEUS_SERVERS = ".Values.prometheusSchedules.servers"
 _EACH_PROMETHEUS = f"range $name, $server := {_PROMETHEUS_SERVERS}"
 _PROMETHEUS_DIR = "/etc/prometheus-servers"
+_EACH_UPS = "range $index, $server := .Values.ups.servers"
+_UPS_DIR = "/etc/ups-servers/{{ $index }}/{{ . }}"
+"""The directory of a NUT server's Secret. Several servers can use the same Secret."""
+_OPTIONAL_SECRET = {"secretName": Inline(". | quote"), "defaultMode": 0o440, "optional": True}
+"""A missing Secret must not keep the operator from starting."""
 
 
 def _for_each_prometheus_secret(**fields: Any) -> InAction:
     return InAction(_EACH_PROMETHEUS, InAction("with $server.secretName", {"name": "prometheus-{{ $name }}", **fields}))
+
+
+def _for_each_ups_secret(**fields: Any) -> InAction:
+    return InAction(_EACH_UPS, InAction("with $server.secretName", {"name": "ups-{{ $index }}", **fields}))
 
 
 def _labels_with(value: str) -> dict[str, ExtraEntries]:
@@ -84,10 +93,12 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         f"{_CONTAINER} volumeMounts ++": _for_each_prometheus_secret(
             mountPath=_PROMETHEUS_DIR + "/{{ $name }}", readOnly=True
         ),
-        # A missing Secret must not keep the operator from starting.
-        f"{_POD} volumes ++": _for_each_prometheus_secret(
-            secret={"secretName": Inline(". | quote"), "defaultMode": 0o440, "optional": True}
+        f"{_POD} volumes ++": _for_each_prometheus_secret(secret=_OPTIONAL_SECRET),
+        f"{_CONTAINER} args +ups": InAction(
+            _EACH_UPS, "--ups-server={{ $server.address }}{{ with $server.secretName }}=" + _UPS_DIR + "{{ end }}"
         ),
+        f"{_CONTAINER} volumeMounts +ups": _for_each_ups_secret(mountPath=_UPS_DIR, readOnly=True),
+        f"{_POD} volumes +ups": _for_each_ups_secret(secret=_OPTIONAL_SECRET),
         **_workload_substitutions(""),
         f"spec template metadata labels {LABEL_MANAGER}": InAction("if .Values.nameOverride", "true"),
         # The default anti-affinity selects replicas by their name label, which nameOverride changes.

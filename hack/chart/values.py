@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from homelab_api.v2alpha1 import GroupSpec
+from homelab_api.v2alpha1.ups import NUT_ADDRESS_PATTERN
 from homelab_autoscaler.cli.manager.prometheus import URL_PATTERN
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
@@ -164,6 +165,23 @@ VALUES = (
                 "properties": {
                     "url": {"type": "string", "pattern": f"^{URL_PATTERN}$"},
                     "secretName": {"type": "string", "pattern": "^[-.a-z0-9]*$"},
+                },
+            },
+        },
+    ),
+    ChartValue(
+        "ups.servers",
+        [],
+        "NUT servers that pools may use in `spec.ups`. Each has an `address`, such as `ups.lan:3493`, and optionally "
+        "the `secretName` of a Secret in the operator's namespace with `username` and `password`.",
+        {
+            "items": {
+                "type": "object",
+                "required": ["address"],
+                "additionalProperties": False,
+                "properties": {
+                    "address": {"type": "string", "pattern": f"^{NUT_ADDRESS_PATTERN}$"},
+                    "secretName": {"type": "string", "pattern": "^([a-z0-9][-.a-z0-9]*)?$"},
                 },
             },
         },

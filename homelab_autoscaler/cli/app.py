@@ -54,6 +54,7 @@ COMMANDS: Final = {
     "return": CommandEntry(_CONTROL, "reclaim", "Return reclaimed machines to their pool.", "return_app"),
     "freeze": CommandEntry(_CONTROL, "freeze", "Pause all power operations in a pool."),
     "unfreeze": CommandEntry(_CONTROL, "freeze", "Resume power operations in a pool.", "unfreeze_app"),
+    "ups": CommandEntry(_CONTROL, "ups", "Show the UPS of each pool, or resume a pool whose UPS is unreachable."),
     "schedule": CommandEntry(_CONTROL, "schedule", "Show a machine's schedule, or override it once."),
     "explain": CommandEntry(_TROUBLESHOOT, "explain", "Explain why a machine is on or off, and what happens next."),
     "doctor": CommandEntry(_TROUBLESHOOT, "doctor", "Check the installation and the pools for problems."),

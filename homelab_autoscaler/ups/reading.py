@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from enum import StrEnum
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
@@ -26,6 +27,17 @@ class Reading:
     low_battery: bool = False
     forced_shutdown: bool = False
     charge: int | None = None
+
+
+class FailureReason(StrEnum):
+    """Why a UPS cannot be read. These are the reasons of the `UpsUnreachable` condition."""
+
+    NOT_ALLOWED = "ServerNotAllowed"
+    CONNECTION_FAILED = "ConnectionFailed"
+    ACCESS_DENIED = "AccessDenied"
+    UNKNOWN_UPS = "UnknownUps"
+    STALE_DATA = "StaleData"
+    INVALID_REPLY = "InvalidReply"
 
 
 @dataclass(frozen=True, slots=True)

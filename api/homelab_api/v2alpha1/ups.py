@@ -4,23 +4,36 @@ from __future__ import annotations
 
 from datetime import timedelta
 from enum import StrEnum
-from typing import Annotated, TypeAlias
+from typing import Annotated, Final, TypeAlias
 
 from homelab_api.meta import Duration, KubeModel, Time
-from homelab_api.schema import Bounds, DnsSubdomain, max_duration
+from homelab_api.schema import Bounds, DnsSubdomain, max_duration, pattern_rule
 
 Percent: TypeAlias = Annotated[int, Bounds(minimum=0, maximum=100)]
+
+_PORT: Final = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])"
+NUT_ADDRESS_PATTERN: Final = rf"([A-Za-z0-9][-A-Za-z0-9_.]*|\[[0-9A-Fa-f:.]+\])(:{_PORT})?"
+"""A host name, an IPv4 address or an IPv6 address in brackets, with an optional port."""
+NUT_NAME_PATTERN: Final = "[-A-Za-z0-9_.]+"
 
 
 class NutServer(KubeModel):
     """A UPS on a Network UPS Tools (NUT) server."""
 
-    address: Annotated[str, Bounds(min_length=1, max_length=261)]
-    """Host and port of `upsd`, for example `ups.lan:3493`. The installation must allow the address."""
-    name: Annotated[str, Bounds(min_length=1, max_length=64)]
+    address: Annotated[
+        str,
+        Bounds(min_length=1, max_length=261),
+        pattern_rule(f"^{NUT_ADDRESS_PATTERN}$", "a valid address", "use HOST:PORT, for example ups.lan:3493"),
+    ]
+    """Host and port of `upsd`, for example `ups.lan:3493`. It must be listed in the Helm value `ups.servers`."""
+    name: Annotated[
+        str,
+        Bounds(min_length=1, max_length=64),
+        pattern_rule(f"^{NUT_NAME_PATTERN}$", "a UPS name", "use a name that upsc -l prints, without @HOST"),
+    ]
     """Name of the UPS on the server."""
     secret_name: DnsSubdomain | None = None
-    """Secret with the keys `username` and `password`, if the server requires a login."""
+    """Secret with `username` and `password`, if the server requires a login. `ups.servers` must list it too."""
 
 
 class Ups(KubeModel):

@@ -1,6 +1,6 @@
 """The `demo` command, which runs the operator against simulated machines.
 
-There are three scenarios: autoscaling (the default), `--schedule` and `--reclaim`. They are defined in the
+There are four scenarios: autoscaling (the default), `--schedule`, `--reclaim` and `--ups`. They are defined in the
 `homelab_simulation` package.
 """
 
@@ -29,6 +29,9 @@ def demo(
     reclaim: Annotated[
         bool,
         typer.Option("--reclaim", help="Show a workstation that is reclaimed when its owner starts a game."),
+    ] = False,
+    ups: Annotated[
+        bool, typer.Option("--ups", help="Show two pools that power off during a power cut, and return afterwards.")
     ] = False,
     machines: Annotated[
         int | None,
@@ -72,19 +75,17 @@ def demo(
         # Keep the demo cluster running, to try other commands
         homelab-autoscaler demo --keep
     """
-    _reject_conflicting_flags(schedule=schedule, reclaim=reclaim, machines=machines, kills=kills)
+    selected = [name for name, is_set in (("schedule", schedule), ("reclaim", reclaim), ("ups", ups)) if is_set]
+    _reject_conflicting_flags(selected, machines=machines, kills=kills)
     if metrics_address:
         check_free("--metrics-address", metrics_address)
     if real_time:
         time_factor = 1.0
     common_options = {"time_factor": time_factor, "kills": kills, "seed": seed, "metrics_address": metrics_address}
     # The simulation is an optional package, so its modules are imported by name.
-    if schedule:
+    if selected:
         options = import_simulation("demo.scenarios.base").ScenarioOptions(**common_options)
-        scenario_class = import_simulation("demo.scenarios.schedule").ScheduleScenario
-    elif reclaim:
-        options = import_simulation("demo.scenarios.base").ScenarioOptions(**common_options)
-        scenario_class = import_simulation("demo.scenarios.reclaim").ReclaimScenario
+        scenario_class = getattr(import_simulation(f"demo.scenarios.{selected[0]}"), f"{selected[0].title()}Scenario")
     else:
         autoscaling = import_simulation("demo.scenarios.autoscaling")
         options = autoscaling.AutoscalingOptions(machines=machines or DEFAULT_MACHINES, **common_options)
@@ -93,15 +94,17 @@ def demo(
     runner.run_demo(partial(scenario_class, options), time_factor=time_factor, keep=keep, data_dir=data_dir)
 
 
-def _reject_conflicting_flags(*, schedule: bool, reclaim: bool, machines: int | None, kills: int) -> None:
+def _reject_conflicting_flags(scenarios: list[str], *, machines: int | None, kills: int) -> None:
     """Raise UsageError if a flag does not apply to the selected scenario."""
-    if schedule and reclaim:
-        raise UsageError("--schedule and --reclaim cannot be used together: they select different scenarios")
-    if (schedule or reclaim) and machines is not None:
-        scenario_flag = "--schedule" if schedule else "--reclaim"
-        raise UsageError(f"{scenario_flag} and --machines cannot be used together: this scenario has one machine")
-    if reclaim and kills:
-        raise UsageError("--reclaim and --kills cannot be used together: this scenario measures the time of each step")
+    if not scenarios:
+        return
+    flag, *others = (f"--{name}" for name in scenarios)
+    if others:
+        raise UsageError(f"{flag} and {others[0]} cannot be used together: they select different scenarios")
+    if machines is not None:
+        raise UsageError(f"{flag} and --machines cannot be used together: this scenario has its own machines")
+    if kills and flag != "--schedule":
+        raise UsageError(f"{flag} and --kills cannot be used together: this scenario depends on the time of each step")
 
 
 app = single_command_app(demo)

@@ -17,6 +17,7 @@ from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags
 from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
 from homelab_autoscaler.cli.manager.run import ElectionFlags, ManagerFlags, PortFlags, run_operator
+from homelab_autoscaler.cli.manager.ups import parse_ups_servers
 from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags
 from homelab_autoscaler.cli.settings_flags import with_settings_flags
@@ -32,6 +33,7 @@ _WEBHOOK: Final = "Validating webhook"
 _JOBS: Final = "Power Jobs"
 _NOTIFY: Final = "Notifications"
 _SCHEDULES: Final = "Schedule providers"
+_UPS: Final = "UPS"
 _EXTRA_HOST_HELP: Final = "An additional DNS name or IP address for the certificate. Repeatable."
 
 
@@ -236,6 +238,16 @@ def manager(
         str,
         _flag(_SCHEDULES, "DIR", "Read a server's ca.crt, and its token or username and password, from DIR/NAME."),
     ] = "",
+    ups_server: Annotated[
+        list[str] | None,
+        _flag(
+            _UPS,
+            "HOST:PORT[=DIR]",
+            "A NUT server that pools may use. DIR has the files username and password, and the name that pools give as "
+            "secretName. Repeatable. Helm value: `ups.servers`.",
+            show_default="none",
+        ),
+    ] = None,
     **settings: str | None,
 ) -> None:
     """Run the operator until it receives SIGTERM. The Helm chart runs this command for you.
@@ -300,6 +312,7 @@ def manager(
             dry_run=dry_run,
             notifications=NotificationFlags(notify_url, notify_url_file, notify_format),
             prometheus_servers=parse_prometheus_servers(prometheus_server or (), prometheus_credentials),
+            ups_servers=parse_ups_servers(ups_server or ()),
             settings=settings,
         )
     )

@@ -36,13 +36,15 @@ from homelab_autoscaler.runtime import (
 )
 from homelab_autoscaler.runtime.client.config import SOURCE_SERVICE_ACCOUNT
 from homelab_autoscaler.runtime.manager.process import stop_on_signals
+from homelab_autoscaler.ups.poller import NutPoller
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
     from homelab_autoscaler.runtime import ClientConfig
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.ups.nut import AllowedServer
 
 log = structlog.get_logger("homelab_autoscaler.manager")
 
@@ -102,6 +104,7 @@ class ManagerFlags:
     dry_run: bool = False
     notifications: NotificationFlags = field(default_factory=NotificationFlags)
     prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
+    ups_servers: Sequence[AllowedServer] = ()
     settings: Mapping[str, str | None] = field(default_factory=dict)
 
 
@@ -175,6 +178,8 @@ def _build_manager(
         image_node=flags.own_node,
     )
     pod_policy = flags.webhook.pod_policy(fetch_own_service_account(manager.client), flags.ports.grpc_service)
+    ups_poller = NutPoller(flags.ups_servers, settings.ups_poll)
+    manager.add(ups_poller)
     controller_options = ControllerOptions(
         namespace=pools_namespace,
         jobs=job_options,
@@ -187,6 +192,7 @@ def _build_manager(
         workers=flags.workers,
         cluster_api=flags.cluster_api,
         prometheus_servers=flags.prometheus_servers,
+        ups_reader=ups_poller,
         workload_clusters=flags.workload_clusters,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
         autoscaler_calls=provider.call_tracker if provider else None,

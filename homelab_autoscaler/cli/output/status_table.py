@@ -69,7 +69,7 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
         "PHASE": wide,
         "SINCE": True,
     }
-    table = _plain_table(*(header for header, shown in is_shown.items() if shown))
+    table = plain_table(*(header for header, shown in is_shown.items() if shown))
     for slot, summary in machine_rows(snapshot):
         cells = {
             "NAMESPACE": slot.namespace,
@@ -90,7 +90,7 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
 
 def capi_table(machines: list[ScheduledMachine], *, with_namespace: bool) -> Table:
     """Return the table of Cluster API machines, which have no slot and no known power state."""
-    table = _plain_table("CLUSTER API MACHINE", "CLUSTER", "PHASE")
+    table = plain_table("CLUSTER API MACHINE", "CLUSTER", "PHASE")
     for machine in machines:
         name = f"{machine.namespace}/{machine.name}" if with_namespace else f"sm/{machine.name}"
         cells = (name, machine.spec.cluster_name or "-", machine.status.phase or "-", machine.status.message)
@@ -98,7 +98,7 @@ def capi_table(machines: list[ScheduledMachine], *, with_namespace: bool) -> Tab
     return table
 
 
-def _plain_table(*headers: str) -> Table:
+def plain_table(*headers: str) -> Table:
     """Return a table without borders that has the given columns, followed by MESSAGE. Only that column wraps."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for header in headers:
@@ -157,7 +157,7 @@ def powered_on_table(machines: list[PoweredOnMachine]) -> RenderableType:
     """Return the table for `status --on`, or a message if no machine is on."""
     if not machines:
         return Text("The cluster reports no machine that is or may be on.")
-    table = _plain_table("NAME", "NODE", "POWER")
+    table = plain_table("NAME", "NODE", "POWER")
     for machine in machines:
         table.add_row(*map(Text, (machine.slot or "-", machine.node, machine.power, machine.reason)))
     return table

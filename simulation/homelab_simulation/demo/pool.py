@@ -26,9 +26,9 @@ _POD_CPU: Final = "3"
 """More than half of a machine's CPU, so that each pod needs its own machine."""
 
 
-def slot_name(number: int) -> str:
+def slot_name(number: int, pool: str = GROUP) -> str:
     """Return the name of a slot. Numbering starts at `rack-1`."""
-    return f"{GROUP}-{number}"
+    return f"{pool}-{number}"
 
 
 def machines(machine_names: Iterable[str]) -> list[JsonObject]:
@@ -37,7 +37,7 @@ def machines(machine_names: Iterable[str]) -> list[JsonObject]:
     return [{"name": name, "capacity": MACHINE_CAPACITY, "behaviour": behaviour} for name in machine_names]
 
 
-def group(size: int, time_factor: float) -> JsonObject:
+def group(size: int, time_factor: float, name: str = GROUP) -> JsonObject:
     """Return the Group for a pool of `size` machines. Its drain timeout is divided by `time_factor`.
 
     It sets no autoscaler options on purpose. From 1.35 on, Cluster Autoscaler uses a node startup time of zero for a
@@ -46,7 +46,7 @@ def group(size: int, time_factor: float) -> JsonObject:
     return {
         "apiVersion": API_VERSION,
         "kind": "Group",
-        "metadata": {"name": GROUP, "namespace": NAMESPACE},
+        "metadata": {"name": name, "namespace": NAMESPACE},
         "spec": {
             "minSize": 0,
             "maxSize": size,
@@ -58,13 +58,13 @@ def group(size: int, time_factor: float) -> JsonObject:
     }
 
 
-def slot(number: int, bmc: str) -> JsonObject:
+def slot(number: int, bmc: str, pool: str = GROUP) -> JsonObject:
     """Return a slot whose lifecycle Jobs call the simulated BMC over Redfish. `bmc` is the BMC's URL."""
-    name = slot_name(number)
+    name = slot_name(number, pool)
     return {
         "apiVersion": API_VERSION,
         "kind": "Node",
-        "metadata": {"name": name, "namespace": NAMESPACE, "labels": {names.LABEL_GROUP: GROUP}},
+        "metadata": {"name": name, "namespace": NAMESPACE, "labels": {names.LABEL_GROUP: pool}},
         "spec": {
             "kubernetesNodeName": name,
             "power": power(name, bmc),

@@ -11,7 +11,7 @@ from devices.process import ServerProcess, tcp_ready
 from kube_sandbox.net import free_port
 
 USERNAME = "operator"
-PASSWORD = 'a "long" pass\\word'
+PASSWORD = 'a "long" #pass=\\word'
 """The characters that the protocol escapes."""
 _PROGRAMS = Path("/lib/nut")
 _TIMEOUT = 30.0
@@ -35,7 +35,7 @@ class Upsd:
         # The path of the driver's socket is limited to about 100 bytes, which pytest's directories can exceed.
         self._temporary = tempfile.TemporaryDirectory(prefix="nut-")
         self._directory = Path(self._temporary.name)
-        password = PASSWORD.replace("\\", "\\\\").replace('"', '\\"')
+        password = "".join(f"\\{letter}" for letter in PASSWORD)
         files = {
             "ups.conf": f"[{self.name}]\ndriver = dummy-ups\nport = {self._directory}/ups.dev\nmode = dummy-once\n",
             "ups.dev": "ups.status: OL\nbattery.charge: 100\n",

@@ -540,17 +540,25 @@ spec:
                       description: 'The UPS that supplies the machines.'
                       properties:
                         address:
-                          description: 'Host and port of `upsd`, for example `ups.lan:3493`. The installation must allow the address.'
+                          description: 'Host and port of `upsd`, for example `ups.lan:3493`. It must be listed in the Helm value `ups.servers`.'
                           maxLength: 261
                           minLength: 1
                           type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid address: use HOST:PORT, for example ups.lan:3493'
+                              messageExpression: '''"'' + self + ''" is not a valid address: use HOST:PORT, for example ups.lan:3493'''
+                              rule: 'self.matches(''^([A-Za-z0-9][-A-Za-z0-9_.]*|\\[[0-9A-Fa-f:.]+\\])(:([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?$'')'
                         name:
                           description: 'Name of the UPS on the server.'
                           maxLength: 64
                           minLength: 1
                           type: string
+                          x-kubernetes-validations:
+                            - message: 'not a UPS name: use a name that upsc -l prints, without @HOST'
+                              messageExpression: '''"'' + self + ''" is not a UPS name: use a name that upsc -l prints, without @HOST'''
+                              rule: 'self.matches(''^[-A-Za-z0-9_.]+$'')'
                         secretName:
-                          description: 'Secret with the keys `username` and `password`, if the server requires a login.'
+                          description: 'Secret with `username` and `password`, if the server requires a login. `ups.servers` must list it too.'
                           maxLength: 253
                           minLength: 1
                           type: string

@@ -106,6 +106,9 @@ spec:
             {{- if .Values.prometheusSchedules.servers }}
             - --prometheus-credentials=/etc/prometheus-servers
             {{- end }}
+            {{- range $index, $server := .Values.ups.servers }}
+            - '--ups-server={{ $server.address }}{{ with $server.secretName }}=/etc/ups-servers/{{ $index }}/{{ . }}{{ end }}'
+            {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -196,6 +199,13 @@ spec:
               readOnly: true
             {{- end }}
             {{- end }}
+            {{- range $index, $server := .Values.ups.servers }}
+            {{- with $server.secretName }}
+            - name: 'ups-{{ $index }}'
+              mountPath: '/etc/ups-servers/{{ $index }}/{{ . }}'
+              readOnly: true
+            {{- end }}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -239,6 +249,15 @@ spec:
         {{- range $name, $server := .Values.prometheusSchedules.servers }}
         {{- with $server.secretName }}
         - name: 'prometheus-{{ $name }}'
+          secret:
+            secretName: {{ . | quote }}
+            defaultMode: 288
+            optional: true
+        {{- end }}
+        {{- end }}
+        {{- range $index, $server := .Values.ups.servers }}
+        {{- with $server.secretName }}
+        - name: 'ups-{{ $index }}'
           secret:
             secretName: {{ . | quote }}
             defaultMode: 288
