@@ -12,6 +12,7 @@ from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.controllers.api_denials import DenialReporter, DenialReportingReconciler, node_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
+from homelab_autoscaler.controllers.workloads import Workloads
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
@@ -81,6 +82,7 @@ class ControllerDependencies(Dependencies):
         schedule_states: Evaluates a schedule, for example whether its window is open, and caches the result.
         mappers: Functions that map a watch event to the objects to reconcile.
         claim_factory: Creates and releases claims.
+        workloads: The cached pods and volumes, while wake on demand is in use.
         slot_conditions: Writes single conditions of a slot, outside the slot controller's status update.
         returned_machine_restorer: Lets a machine rejoin its pool when its reclaim ends.
         schedule_disabler: Disables a machine's schedule when the owner requests a reclaim.
@@ -115,6 +117,7 @@ class ControllerDependencies(Dependencies):
         identity_tracker = IdentityChangeTracker(self.identity_checker, self.slots_for_node)
         self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, identity_tracker)
         self.claim_factory = ClaimFactory(client, self.clock, settings)
+        self.workloads = Workloads(self.cache, self.clock, settings.retry_interval)
         self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)
         self._denial_reporter = DenialReporter(
             denials=self.denials,

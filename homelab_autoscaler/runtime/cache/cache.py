@@ -125,7 +125,12 @@ class Cache:
             return informer
 
     def start_watch(
-        self, kind: type[T], namespace: str | None, on_change: Callable[[T | None], None]
+        self,
+        kind: type[T],
+        namespace: str | None,
+        on_change: Callable[[T | None], None],
+        *,
+        transform: Transform | None = None,
     ) -> DynamicWatch[T]:
         """Start a watch that is not shared. It runs until it is stopped, it fails or the cache stops.
 
@@ -136,7 +141,9 @@ class Cache:
             if self._stop is None:
                 raise RuntimeError("the cache has not been started")
             source, stop = self._make_source(kind, namespace), self._stop.child()
-            watch = DynamicWatch(kind, source, self._clock, options=self._options, stop=stop, on_change=on_change)
+            watch = DynamicWatch(
+                kind, source, self._clock, options=self._options, stop=stop, on_change=on_change, transform=transform
+            )
             self._start(watch.informer, stop)
             return watch
 

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache.event import Event
     from homelab_autoscaler.runtime.cache.listwatch import ListWatch
     from homelab_autoscaler.runtime.cache.reflector import ReflectorOptions
+    from homelab_autoscaler.runtime.cache.store import Transform
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
 
@@ -34,6 +35,7 @@ class DynamicWatch(Generic[T]):
         stop: Ends the watch. The watch sets it too, so it must not be shared.
         on_change: Called with each added, changed or deleted object, and with None after an error. It runs in the
             informer's thread, so it must be fast.
+        transform: Applied to each object before it is stored.
 
     Attributes:
         error: The error that ended the watch, or None.
@@ -48,11 +50,12 @@ class DynamicWatch(Generic[T]):
         options: ReflectorOptions | None,
         stop: StopSignal,
         on_change: Callable[[T | None], None],
+        transform: Transform | None = None,
     ) -> None:
         self.error: Exception | None = None
         self._stop = stop
         self._on_change = on_change
-        self.informer = Informer(kind, source, clock, options=options, on_error=self._fail)
+        self.informer = Informer(kind, source, clock, transform=transform, options=options, on_error=self._fail)
         self.informer.add_handler(self._handle_event, direct=True)
 
     def wait_for_sync(self, timeout: float) -> bool:
@@ -62,6 +65,15 @@ class DynamicWatch(Generic[T]):
     def get(self, name: str, namespace: str) -> T | None:
         """Return a cached object, or None. The result is only meaningful after `wait_for_sync` has returned True."""
         return self.informer.lister.get(name, namespace)
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the first list is complete and the watch has not ended."""
+        return self.informer.has_synced() and not self._stop.is_set()
+
+    def list(self) -> list[T]:
+        """Return the cached objects. The result is only meaningful while `is_current` is true."""
+        return self.informer.store.list()
 
     def stop(self) -> None:
         """End the watch. Safe to call more than once."""

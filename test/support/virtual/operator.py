@@ -16,6 +16,7 @@ from homelab_api.partial import from_stored_json
 from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.setup import setup_controllers
+from homelab_autoscaler.demand.cluster import WORKLOAD_KINDS
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.runtime import ApiError, Client, ConflictError, KindNotServedError, Request
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
@@ -145,19 +146,29 @@ class FakeInformer:
 class FakeWatch(FakeInformer):
     """Replaces a `DynamicWatch`. It fails when the CRD of its kind is deleted."""
 
-    def __init__(self, store: Store, kind: type[KubeObject], namespace: str | None, on_change: Any) -> None:
-        super().__init__(kind, namespace=namespace)
+    def __init__(
+        self, store: Store, kind: type[KubeObject], namespace: str | None, on_change: Any, transform: Any
+    ) -> None:
+        super().__init__(kind, namespace=namespace, transform=transform)
         self.error: Exception | None = None
         self.stopped = False
         self._store = store
         self._on_change = on_change
+        self._seen_revision = store.revision
         list(self.changes(store))
 
+    @property
+    def is_current(self) -> bool:
+        return not self.stopped
+
     def poll(self) -> None:
+        if self._seen_revision == self._store.revision:
+            return
+        self._seen_revision = self._store.revision
         for event in self.changes(self._store):
             self._on_change(event.new if isinstance(event, UpdateEvent) else event.object)
         crds = self._store.collection("apiextensions.k8s.io/customresourcedefinitions")
-        if crds.get(("", self.kind.resource.group_resource)) is None:
+        if self.kind not in WORKLOAD_KINDS and crds.get(("", self.kind.resource.group_resource)) is None:
             self.fail(KindNotServedError("the server could not find the requested resource", status=404))
 
     def fail(self, error: Exception) -> None:
@@ -186,8 +197,10 @@ class FakeCache:
         """The dynamic watches that are running."""
         return [watch for watch in self._watches if not watch.stopped]
 
-    def start_watch(self, kind: type[KubeObject], namespace: str | None, on_change: Any) -> FakeWatch:
-        self._watches.append(FakeWatch(self._store, kind, namespace, on_change))
+    def start_watch(
+        self, kind: type[KubeObject], namespace: str | None, on_change: Any, *, transform: Any = None
+    ) -> FakeWatch:
+        self._watches.append(FakeWatch(self._store, kind, namespace, on_change, transform))
         return self._watches[-1]
 
     def informer(
@@ -303,7 +316,8 @@ class VirtualOperator:
             for event in self.cache.of[kind].changes(self._store):
                 self._dispatch(kind, event)
         for watch in self.cache.watches:
-            watch.poll()
+            if watch.kind not in self.paused_kinds:
+                watch.poll()
 
     def _dispatch(self, kind: type[KubeObject], event: Any) -> None:
         for controller, handler, predicate in self.handlers[kind]:

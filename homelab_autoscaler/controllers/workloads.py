@@ -1,0 +1,90 @@
+"""The watches of pods and their volumes, which run only while wake on demand is in use."""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from homelab_autoscaler.demand.cluster import VIEW_KINDS, WORKLOAD_KINDS, ClusterView
+from homelab_autoscaler.demand.pods import PodSummary, trim_pod
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.runtime import Cache, Clock
+    from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
+
+_TRANSFORMS: Final[dict[type[KubeObject], Any]] = {PodSummary: trim_pod}
+
+
+class _Watch(NamedTuple):
+    watch: DynamicWatch[Any]
+    started_at: float
+    earlier_error: Exception | None
+    """The error of the previous watch, if that never synced."""
+
+
+class Workloads:
+    """Provides a `ClusterView` from caches. The wake controller starts and stops the watches. This is thread-safe.
+
+    Args:
+        cache: The manager's cache.
+        clock: The operator's clock.
+        retry_seconds: The minimum time between two starts of a kind's watch.
+    """
+
+    def __init__(self, cache: Cache, clock: Clock, retry_seconds: float) -> None:
+        self._cache = cache
+        self._clock = clock
+        self._retry_seconds = retry_seconds
+        self._lock = threading.Lock()
+        self._watches: dict[type[KubeObject], _Watch] = {}
+        self._subscribers: list[Callable[[KubeObject | None], None]] = []
+
+    def subscribe(self, on_change: Callable[[KubeObject | None], None]) -> None:
+        """Register a fast callback for each added, changed or deleted object, and for None if all may have changed."""
+        self._subscribers.append(on_change)
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the watches have been started."""
+        return bool(self._watches)
+
+    def start(self) -> None:
+        """Start the watches that are not running, unless one has only just failed."""
+        with self._lock:
+            for kind in WORKLOAD_KINDS:
+                old, now = self._watches.get(kind), self._clock.monotonic()
+                if old is None or (old.watch.error and now - old.started_at >= self._retry_seconds):
+                    watch = self._cache.start_watch(kind, None, self.notify, transform=_TRANSFORMS.get(kind))
+                    # An error after a long time is routine, for example an expired resourceVersion.
+                    is_repeated = old is not None and now - old.started_at < 3 * self._retry_seconds
+                    self._watches[kind] = _Watch(watch, now, old.watch.error if old and is_repeated else None)
+
+    def stop(self) -> None:
+        """Stop all watches and drop their objects."""
+        with self._lock:
+            while self._watches:
+                self._watches.popitem()[1].watch.stop()
+
+    def find_failure(self) -> tuple[type[KubeObject], Exception] | None:
+        """Return a kind that cannot be watched and the error, or None."""
+        with self._lock:
+            for kind, entry in self._watches.items():
+                if error := entry.watch.error or (None if entry.watch.is_current else entry.earlier_error):
+                    return kind, error
+        return None
+
+    def view(self) -> ClusterView | None:
+        """Return the cached objects, or None unless every watch has synced and is still running."""
+        with self._lock:
+            watches = {kind: entry.watch for kind, entry in self._watches.items()}
+        if not watches or not all(watch.is_current for watch in watches.values()):
+            return None
+        return ClusterView({kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in VIEW_KINDS})
+
+    def notify(self, obj: KubeObject | None) -> None:
+        """Call the subscribers."""
+        for on_change in self._subscribers:
+            on_change(obj)

@@ -1,0 +1,141 @@
+"""The objects on which wake on demand bases its decisions, from the operator's caches or from the API server."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from homelab_api.core import CoreNode, Job, PersistentVolume, PersistentVolumeClaim, StorageClass
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.meta import KubeObject
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.claim.availability import AvailabilityInput
+from homelab_autoscaler.demand.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.volumes import Storage
+from homelab_autoscaler.lifecycle.snapshot_readers import (
+    group_of_slot,
+    node_name_of_slot,
+    slot_of_claim,
+    slot_of_job,
+    slot_of_scheduled_machine,
+)
+from homelab_autoscaler.slot.device_conflicts import device_index_keys, find_lost_device
+from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+
+    from homelab_autoscaler.runtime import Client
+
+T = TypeVar("T", bound=KubeObject)
+
+POOL_KINDS: Final[tuple[type[KubeObject], ...]] = (Group, Node, NodeClaim, NodeReclaim, ScheduledMachine, Job)
+"""The kinds in the pools' namespace."""
+WORKLOAD_KINDS: Final[tuple[type[KubeObject], ...]] = (
+    PodSummary,
+    DaemonSetSummary,
+    PersistentVolumeClaim,
+    PersistentVolume,
+    StorageClass,
+)
+"""The kinds that the operator watches, in all namespaces, only while a pool uses wake on demand."""
+VIEW_KINDS: Final = (*POOL_KINDS, CoreNode, *WORKLOAD_KINDS)
+
+
+def key_of(obj: KubeObject) -> str:
+    """Return `namespace/name`."""
+    return f"{obj.namespace}/{obj.name}"
+
+
+@dataclass(frozen=True)
+class ClusterView:
+    """The pools and workloads of a cluster at about the same time. Lookups build their index on first use.
+
+    Attributes:
+        objects: The objects of each of the `VIEW_KINDS`. A kind that is left out has no objects.
+    """
+
+    objects: Mapping[type[KubeObject], Sequence[Any]]
+
+    def all(self, kind: type[T]) -> Sequence[T]:
+        """Return the objects of a kind."""
+        return self.objects.get(kind, ())
+
+    @cached_property
+    def storage(self) -> Storage:
+        """The storage objects. Use `storage.needs_of` to get the needs of a pod."""
+        return Storage(self.all(PersistentVolumeClaim), self.all(PersistentVolume), self.all(StorageClass))
+
+    def slots_of(self, group: Group) -> Sequence[Node]:
+        """Return the slots of a pool."""
+        return self._find(Node, group_of_slot, key_of(group))
+
+    def group_of(self, slot: Node) -> Group | None:
+        """Return a slot's Group, or None if it does not exist."""
+        return next(iter(self._find(Group, _own_key, f"{slot.namespace}/{slot.group}")), None)
+
+    def claims_of(self, slot: Node) -> Sequence[NodeClaim]:
+        """Return all claims of a slot, including finished ones."""
+        return self._find(NodeClaim, slot_of_claim, key_of(slot))
+
+    def schedules_of(self, slot: Node) -> Sequence[ScheduledMachine]:
+        """Return the ScheduledMachines that refer to a slot."""
+        return self._find(ScheduledMachine, slot_of_scheduled_machine, key_of(slot))
+
+    def node_of(self, slot: Node) -> CoreNode | None:
+        """Return a slot's Kubernetes Node, or None if it is not registered."""
+        return next(iter(self._find(CoreNode, _own_key, f"/{slot.spec.kubernetes_node_name}")), None)
+
+    def pods_on(self, node_name: str) -> Sequence[PodSummary]:
+        """Return the pods that are bound to a node, including finished ones. For "", return the unbound pods."""
+        return self._find(PodSummary, _node_of_pod, node_name)
+
+    def availability(self, slot: Node) -> AvailabilityInput:
+        """Collect the objects that determine whether a slot can be claimed."""
+        node = self.node_of(slot)
+        same_node = self._find(Node, node_name_of_slot, slot.spec.kubernetes_node_name)
+        has_request = pending_reclaim_request(node, slot, self.schedules_of(slot)) is not None
+        return AvailabilityInput(
+            slot,
+            self.claims_of(slot),
+            jobs=self._find(Job, slot_of_job, key_of(slot)),
+            node=node,
+            reclaimed=has_request or bool(self._find(NodeReclaim, _own_key, key_of(slot))),
+            conflicting_slots=[other.name for other in same_node if key_of(other) != key_of(slot)],
+            group=self.group_of(slot),
+            lost_device=find_lost_device(slot, lambda device: self._find(Node, device_index_keys, device)),
+        )
+
+    @cached_property
+    def _indexes(self) -> dict[object, dict[str, list[Any]]]:
+        return {}
+
+    def _find(self, kind: type[T], keys_of: Callable[[T], Iterable[str]], key: str) -> Sequence[T]:
+        if (kind, keys_of) not in self._indexes:
+            index = defaultdict(list)
+            for obj in self.all(kind):
+                for value in keys_of(obj):
+                    index[value].append(obj)
+            self._indexes[kind, keys_of] = index
+        return self._indexes[kind, keys_of].get(key, ())
+
+
+def read_cluster_view(client: Client, namespace: str | None) -> ClusterView:
+    """List all objects from the API server. `namespace` is the pools' namespace, or None for all namespaces.
+
+    Raises:
+        ApiError: A request failed.
+    """
+    return ClusterView(
+        {kind: client.list(kind, namespace if kind in POOL_KINDS else None).items for kind in VIEW_KINDS}
+    )
+
+
+def _own_key(obj: KubeObject) -> Iterable[str]:
+    return (key_of(obj),)
+
+
+def _node_of_pod(pod: PodSummary) -> Iterable[str]:
+    return (pod.state.node_name,)
