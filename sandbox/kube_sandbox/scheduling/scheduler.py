@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, Literal
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import STRATEGIC_PATCH
 from kube_sandbox.framework.controller import Controller
-from kube_sandbox.scheduling.fit import node_state, pod_requests, select_node
+from kube_sandbox.scheduling.fit import node_state, select_node
 
 if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
@@ -21,9 +21,10 @@ _QUEUE_KEY: Final = "round"
 
 
 class Scheduler(Controller[Literal["round"]]):
-    """Tries to schedule all pending pods whenever a relevant pod or node changes.
+    """Tries to schedule all pending pods whenever a relevant pod, node or volume changes.
 
-    Not simulated: preemption, preferred affinity, pod affinity, topology spread, volumes and host ports.
+    Not simulated: preemption, preferred affinity, the anti-affinity of running pods, topology spread, and the binding
+    of volumes. A PersistentVolumeClaim counts as bound if it has a `volumeName`.
     """
 
     component = SCHEDULER_NAME
@@ -34,6 +35,10 @@ class Scheduler(Controller[Literal["round"]]):
         self._pods = self.informer(resources.PODS)
         self._nodes.on_change(self._node_changed)
         self._pods.on_change(self._pod_changed)
+        self._claims = self.informer(resources.PERSISTENT_VOLUME_CLAIMS)
+        self._volumes = self.informer(resources.PERSISTENT_VOLUMES)
+        for informer in (self._claims, self._volumes):
+            informer.on_change(lambda _old, _new: self.queue.add(_QUEUE_KEY))
 
     def _node_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
         if old is None or new is None or _scheduling_fields(old) != _scheduling_fields(new):
@@ -41,8 +46,9 @@ class Scheduler(Controller[Literal["round"]]):
 
     def _pod_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
         became_pending = new is not None and _needs_scheduling(new) and (old is None or not _needs_scheduling(old))
-        frees_resources = old is not None and _occupies_node(old) and (new is None or not _occupies_node(new))
-        if became_pending or frees_resources:
+        # A pod that leaves frees resources. A pod that arrives may satisfy the affinity of a pending pod.
+        arrived_or_left = (old is not None and _occupies_node(old)) != (new is not None and _occupies_node(new))
+        if became_pending or arrived_or_left:
             self.queue.add(_QUEUE_KEY)
 
     async def sync(self, key: Literal["round"]) -> float | None:
@@ -59,14 +65,31 @@ class Scheduler(Controller[Literal["round"]]):
         }
         pending.sort(key=_scheduling_order)
         for pod in pending:
-            state, message = select_node(pod, node_states.values())
+            volumes, message = self._volumes_of(pod)
+            state, message = (None, message) if message else select_node(pod, list(node_states.values()), volumes)
             if state is None:
                 await self._mark_unschedulable(pod, message)
                 continue
             node_name = objects.name(state.node)
             await self._bind(pod, node_name)
-            node_states[node_name] = state.with_pod(pod_requests(pod))
+            node_states[node_name] = state.with_pod(pod)
         return None
+
+    def _volumes_of(self, pod: JsonObject) -> tuple[list[JsonObject], str]:
+        """Return the pod's PersistentVolumes, and a message if one of its claims is missing or unbound."""
+        volumes = []
+        for source in objects.spec(pod).get("volumes") or []:
+            if not source.get("persistentVolumeClaim"):
+                continue
+            name = source["persistentVolumeClaim"]["claimName"]
+            claim = self._claims.get((objects.namespace(pod), name))
+            if claim is None:
+                return [], f'persistentvolumeclaim "{name}" not found'
+            volume = self._volumes.get(("", objects.spec(claim).get("volumeName", "")))
+            if volume is None:
+                return [], "pod has unbound immediate PersistentVolumeClaims"
+            volumes.append(volume)
+        return volumes, ""
 
     async def _bind(self, pod: JsonObject, node: str) -> None:
         namespace, name = objects.key(pod)

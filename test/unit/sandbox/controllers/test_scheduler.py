@@ -176,3 +176,34 @@ def test_unschedulable_message_counts_reasons_across_nodes():
 
 def test_unschedulable_message_reports_no_nodes():
     assert select_node(pod(), []) == (None, "no nodes available to schedule pods")
+
+
+def test_sidecar_adds_to_containers_and_to_later_init_containers():
+    sidecar = {"restartPolicy": "Always", "resources": {"requests": {"cpu": "1", "memory": "1"}}}
+    setup = {"resources": {"requests": {"cpu": "2"}}}
+    assert pod_requests(pod("1", "1", initContainers=[sidecar, setup])) == {"cpu": 3, "memory": 2, "pods": 1}
+
+
+def test_host_port_is_used_once_per_node():
+    server = pod(containers=[{"ports": [{"hostPort": 80}]}])
+    assert select_node(server, [node_state(node("a"), [server]), node_state(node("b"), [pod()])])[0].node == node("b")
+
+
+def test_pod_goes_to_the_node_of_its_volume():
+    term = {"matchExpressions": [{"key": "disk", "operator": "Exists"}]}
+    volume = {"spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}
+    states = [node_state(node("a"), []), node_state(node("b", {"disk": ""}), [])]
+    assert select_node(pod(), states, [volume])[0] is states[1]
+
+
+@pytest.mark.parametrize(("kind", "expected"), [("podAffinity", "b"), ("podAntiAffinity", "c")])
+def test_required_pod_affinity_applies_to_the_whole_zone(kind, expected):
+    database = {**pod("4"), "metadata": {"namespace": "n", "labels": {"app": "db"}}}
+    term = {"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": "db"}}}
+    pending = pod("1", affinity={kind: {"requiredDuringSchedulingIgnoredDuringExecution": [term]}})
+    states = [
+        node_state(node(name, {"zone": zone}), pods)
+        for name, zone, pods in (("a", "1", [database]), ("b", "1", []), ("c", "2", []))
+    ]
+    fitting = [state for state in states[1:] if select_node(pending, [states[0], state])[0]]
+    assert [state.node["metadata"]["name"] for state in fitting] == [expected]
