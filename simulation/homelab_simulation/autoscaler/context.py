@@ -7,14 +7,15 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from homelab_simulation.autoscaler.node_groups import TO_BE_DELETED_TAINT, GroupState, has_taint, template_states
+from homelab_simulation.autoscaler.node_groups import TO_BE_DELETED_TAINT, GroupState, has_taint
+from homelab_simulation.autoscaler.packing import rooms_of, template_rooms
 from homelab_simulation.autoscaler.provider_client import CallError
 from homelab_simulation.autoscaler.state import AutoscalerState, JournalEntry
 from kube_sandbox.apimachinery import objects
-from kube_sandbox.scheduling.fit import NodeState, node_state
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.demand.fit import Room
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_simulation.autoscaler.cluster import Cluster
     from homelab_simulation.autoscaler.options import AutoscalerOptions
@@ -58,18 +59,17 @@ class ClusterSnapshot:
     group_states: dict[str, GroupState] = field(default_factory=dict)
     templates: dict[str, JsonObject] = field(default_factory=dict)
 
-    def schedulable_nodes(self) -> list[NodeState]:
+    def schedulable_nodes(self) -> list[Room]:
         """Return the nodes that can accept pods, plus placeholders for nodes that are requested but not ready yet."""
-        states = []
-        for node in self.nodes:
-            if self.ready[objects.name(node)] and not has_taint(node, TO_BE_DELETED_TAINT):
-                node_pods = [pod for pod in self.pods if objects.spec(pod).get("nodeName") == objects.name(node)]
-                states.append(node_state(node, node_pods))
+        nodes = (
+            node for node in self.nodes if self.ready[objects.name(node)] and not has_taint(node, TO_BE_DELETED_TAINT)
+        )
+        rooms = rooms_of(nodes, self.pods)
         for group_state in self.group_states.values():
             template = self.templates.get(group_state.id)
             if template is not None:
-                states.extend(template_states(template, group_state.upcoming))
-        return states
+                rooms.extend(template_rooms(template, group_state.upcoming))
+        return rooms
 
 
 class LoopStep:

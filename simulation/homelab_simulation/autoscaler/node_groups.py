@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_simulation.autoscaler.provider_client import provider_id
 from kube_sandbox.apimachinery import objects
-from kube_sandbox.scheduling.fit import NodeState
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -192,15 +191,6 @@ def as_template(node: JsonObject, group: str) -> JsonObject:
         "spec": {"taints": taints},
         "status": objects.status(node),
     }
-
-
-def template_states(template: JsonObject, count: int, first_number: int = 0) -> list[NodeState]:
-    """Return `count` copies of a template, without pods. Their names are numbered from `first_number`."""
-    states = []
-    for number in range(first_number, first_number + count):
-        metadata = {**template["metadata"], "name": f"{objects.name(template)}-{number}"}
-        states.append(NodeState({**template, "metadata": metadata}))
-    return states
 
 
 def is_cluster_healthy(nodes: Collection[Readiness], ok_unready: int, percentage: float) -> bool:

@@ -6,7 +6,6 @@ the to-be-deleted taint (NoSchedule) once its deletion starts.
 
 from __future__ import annotations
 
-from fractions import Fraction
 from typing import TYPE_CHECKING, Final
 
 from homelab_simulation.autoscaler.context import LoopStep
@@ -17,16 +16,16 @@ from homelab_simulation.autoscaler.node_groups import (
     has_taint,
     taints_except,
 )
+from homelab_simulation.autoscaler.packing import allocatable, place_pods, requested
 from homelab_simulation.autoscaler.provider_client import CallError, CrashError
-from homelab_simulation.autoscaler.scale_up import place_pods
 from homelab_simulation.autoscaler.state import NodeDeletion
 from kube_sandbox.apimachinery import objects
-from kube_sandbox.scheduling.fit import NodeState, pod_requests
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.demand.fit import Room
     from homelab_simulation.autoscaler.context import AutoscalerContext, ClusterSnapshot
     from homelab_simulation.autoscaler.observe import ObserveStep
     from homelab_simulation.autoscaler.provider_client import GroupOptions
@@ -59,14 +58,8 @@ def utilization(node: JsonObject, pods: Sequence[JsonObject], *, with_daemon_set
         and not objects.is_finished_pod(pod)
         and (with_daemon_sets or not _is_daemon_or_static(pod))
     ]
-    allocatable = NodeState(node).allocatable
-    shares = [Fraction(0)]
-    for name in ("cpu", "memory"):
-        total = allocatable.get(name, Fraction(0))
-        if total > 0:
-            used = sum((pod_requests(pod).get(name, Fraction(0)) for pod in node_pods), Fraction(0))
-            shares.append(used / total)
-    return float(max(shares))
+    totals = {name: allocatable(name, node) for name in ("cpu", "memory")}
+    return max((requested(name, node_pods) / total for name, total in totals.items() if total > 0), default=0.0)
 
 
 def blocks_scale_down(pod: JsonObject, *, skip_system_pods: bool) -> bool:
@@ -86,7 +79,7 @@ def blocks_scale_down(pod: JsonObject, *, skip_system_pods: bool) -> bool:
 def is_removable(
     node: JsonObject,
     pods: Sequence[JsonObject],
-    others: Sequence[NodeState],
+    others: Sequence[Room],
     options: GroupOptions,
     *,
     ready: bool,
@@ -197,11 +190,7 @@ class ScaleDownStep(LoopStep):
             taint_expired = deleted_at is not None and now - deleted_at >= self._times.deletion_taint_expiry
             if has_taint(node, TO_BE_DELETED_TAINT) and not taint_expired:
                 continue
-            others = [
-                state
-                for state in snapshot.schedulable_nodes()
-                if objects.name(state.node) != name and objects.name(state.node) not in unneeded
-            ]
+            others = [room for room in snapshot.schedulable_nodes() if room.name != name and room.name not in unneeded]
             group_options = snapshot.group_states[group_id].options
             ready = snapshot.ready[name]
             if is_removable(

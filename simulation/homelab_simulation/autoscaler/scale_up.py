@@ -11,16 +11,16 @@ from fractions import Fraction
 from typing import TYPE_CHECKING, Final
 
 from homelab_simulation.autoscaler.context import LoopStep
-from homelab_simulation.autoscaler.node_groups import template_states
+from homelab_simulation.autoscaler.packing import allocatable, place_pods, requested, template_rooms
 from homelab_simulation.autoscaler.provider_client import CallError
 from kube_sandbox.apimachinery import objects
-from kube_sandbox.scheduling.fit import NodeState, pod_requests, unfit_reasons
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.demand.fit import Room
     from homelab_simulation.autoscaler.context import ClusterSnapshot
     from homelab_simulation.autoscaler.node_groups import GroupState
 
@@ -60,56 +60,38 @@ def unschedulable_pods(pods: Sequence[JsonObject], now: datetime, delay: float) 
     return result
 
 
-def place_pods(pods: Sequence[JsonObject], states: list[NodeState]) -> list[JsonObject]:
-    """Place each pod on the first node where it fits, and return the pods that fit nowhere.
-
-    `states` is updated in place.
-    """
-    unplaced = []
-    for pod in pods:
-        for index, state in enumerate(states):
-            if not unfit_reasons(pod, state):
-                states[index] = state.with_pod(pod_requests(pod))
-                break
-        else:
-            unplaced.append(pod)
-    return unplaced
-
-
 def estimate_nodes(group: str, template: JsonObject, pods: Sequence[JsonObject], limit: int) -> ExpansionOption | None:
     """Estimate how many template nodes the pods need, up to `limit`. Return None if no pod fits the template.
 
     This uses first-fit decreasing bin packing.
     """
-    states: list[NodeState] = []
+    rooms: list[Room] = []
     placed = []
     for pod in sorted(pods, key=_pod_size, reverse=True):
-        fits_on_planned_node = not place_pods([pod], states)
+        fits_on_planned_node = not place_pods([pod], rooms)
         if not fits_on_planned_node:
-            if len(states) >= limit:
+            if len(rooms) >= limit:
                 continue
-            new_nodes = template_states(template, count=1, first_number=len(states))
+            new_nodes = template_rooms(template, count=1)
             unplaced = place_pods([pod], new_nodes)
             if unplaced:
                 continue
-            states.extend(new_nodes)
+            rooms.extend(new_nodes)
         placed.append(pod)
-    return ExpansionOption(group, len(states), placed, template) if states else None
+    return ExpansionOption(group, len(rooms), placed, template) if rooms else None
 
 
 def wasted_fraction(option: ExpansionOption) -> Fraction:
     """Return the unused fractions of CPU and memory, added together. The least-waste expander minimizes this."""
     shares = []
     for name in _WASTE_RESOURCES:
-        capacity = NodeState(option.template).allocatable.get(name, Fraction(0)) * option.count
-        used = sum((pod_requests(pod).get(name, Fraction(0)) for pod in option.pods), Fraction(0))
-        shares.append((capacity - used) / capacity if capacity > 0 else Fraction(0))
+        capacity = allocatable(name, option.template) * option.count
+        shares.append(Fraction(capacity - requested(name, option.pods), capacity) if capacity > 0 else Fraction(0))
     return sum(shares, Fraction(0))
 
 
-def _pod_size(pod: JsonObject) -> tuple[Fraction, Fraction]:
-    requests = pod_requests(pod)
-    return (requests.get("cpu", Fraction(0)), requests.get("memory", Fraction(0)))
+def _pod_size(pod: JsonObject) -> tuple[int, int]:
+    return requested("cpu", [pod]), requested("memory", [pod])
 
 
 class ScaleUpStep(LoopStep):

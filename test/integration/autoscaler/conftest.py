@@ -115,7 +115,9 @@ class AutoscalerEnv:
                 "name": name,
                 "namespace": "default",
                 "creationTimestamp": format_time(self.clock.now()),
-                "ownerReferences": [{"kind": "ReplicaSet", "name": "r", "uid": "r", "controller": True}]
+                "ownerReferences": [
+                    {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "r", "uid": "r", "controller": True}
+                ]
                 if owner
                 else [],
             },
