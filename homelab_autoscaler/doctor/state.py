@@ -247,13 +247,16 @@ def _read_enforced_policies(client: Client) -> frozenset[str]:
     return frozenset(policy.name for policy in client.list(AdmissionPolicy).items if policy.name in bound)
 
 
+def find_chart_autoscaler(client: Client, operator_namespace: str | None) -> Deployment | None:
+    """Return the Deployment of the Cluster Autoscaler that the chart installs, or None if it cannot be read."""
+    selector = f"metadata.name={AUTOSCALER}"
+    found = _read_if_permitted(lambda: client.list(Deployment, operator_namespace, field_selector=selector).items)
+    return found[0] if found else None
+
+
 def _read_autoscaler(client: Client, target: DoctorTarget) -> Deployment | None:
     if target.autoscaler is None:
-        selector = f"metadata.name={AUTOSCALER}"
-        found = _read_if_permitted(
-            lambda: client.list(Deployment, target.operator_namespace, field_selector=selector).items
-        )
-        return found[0] if found else None
+        return find_chart_autoscaler(client, target.operator_namespace)
     namespace, name = target.autoscaler
     return _read_if_available(lambda: client.get(Deployment, name, namespace))
 

@@ -9,6 +9,7 @@ from homelab_api import names
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
@@ -70,14 +71,17 @@ def pool_warnings(nodes: Sequence[CoreNode]) -> Iterator[str]:
             )
 
 
-def group_manifest(name: str, namespace: str, nodes: Iterable[CoreNode]) -> JsonObject:
+def group_manifest(name: str, namespace: str, nodes: Iterable[CoreNode], wake_for: WakeFor | None = None) -> JsonObject:
     """Return a Group that keeps running and manually started machines on.
 
     It has neither a size nor a capacity. Both follow from the slots, so adding a slot needs no change to the Group.
     """
     spec: JsonObject = {"adoptRunningMachines": True, "manualPowerOn": {"keepFor": "2h"}}
+    if wake_for is not None:
+        spec["wakeOnDemand"] = {"pods": wake_for.value, "idleTimeout": "10m"}
     architectures = {node.metadata.labels.get(names.LABEL_ARCH) for node in nodes}
-    if len(architectures) == 1 and None not in architectures:
+    # Without Cluster Autoscaler, a machine with another architecture can join the pool later.
+    if wake_for is not WakeFor.ALL and len(architectures) == 1 and None not in architectures:
         spec["template"] = {"labels": {names.LABEL_ARCH: architectures.pop()}}
     return {
         "apiVersion": Group.resource.api_version,

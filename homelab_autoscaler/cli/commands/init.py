@@ -11,6 +11,7 @@ import typer
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, open_cluster
 from homelab_autoscaler.cli.init.answers import Flags, Terminal
+from homelab_autoscaler.cli.init.autoscaling import Autoscaling
 from homelab_autoscaler.cli.init.credentials import Credentials
 from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.cli.init.run import Init, InitOptions
@@ -55,8 +56,20 @@ def init(
         ),
     ] = None,
     pool: Annotated[
-        str, typer.Option(metavar="NAME", help="Pool to create or extend. Use one per kind of machine.")
+        str,
+        typer.Option(
+            metavar="NAME", help="Pool to create or extend. Cluster Autoscaler needs one per kind of machine."
+        ),
     ] = _DEFAULT_POOL,
+    autoscaling: Annotated[
+        Autoscaling | None,
+        typer.Option(
+            metavar="MODE",
+            help=f"What scales a new pool: {', '.join(Autoscaling)}. With both, the operator wakes machines only for "
+            "pods that are tied to one machine.",
+            show_default="ask, or else wake-on-demand, or both if Cluster Autoscaler is running",
+        ),
+    ] = None,
     file: Annotated[
         Path | None,
         typer.Option("--file", "-f", metavar="FILE", help="YAML file to create or extend.", show_default="POOL.yaml"),
@@ -83,7 +96,10 @@ def init(
     r"""Add running nodes to a pool, so that the operator can power them on and off.
 
     The command discovers addresses, host keys and certificates, and asks for the rest. It creates the Secrets, writes
-    a YAML file for Git, prints the commands to run on each machine and tests access. It does not power anything off.
+    a YAML file for Git, prints the commands to run on each machine and tests access.
+
+    The command itself powers nothing off. By default, a new pool uses wake on demand: pending pods power machines on,
+    and a machine that no pod needs is powered off after ten minutes.
 
     Run it again to add machines or to repeat the test. It never overwrites existing settings or Secrets.
 
@@ -94,9 +110,9 @@ def init(
         # Add three PCs with Wake-on-LAN and SSH, without questions
         homelab-autoscaler init mini-1 mini-2 mini-3 --power wakeOnLan+ssh --apply
 
-        # Add a server with IPMI to its own pool
-        homelab-autoscaler init rack-1 --pool rack --power ipmi --set ipmi.address=10.0.0.21 --apply \
-          --set ipmi.username=admin --secret-file ipmi.password=password.txt
+        # Add a server with IPMI to a pool that Cluster Autoscaler scales
+        homelab-autoscaler init rack-1 --pool rack --autoscaling cluster-autoscaler --apply \
+          --power ipmi --set ipmi.address=10.0.0.21 --set ipmi.username=admin --secret-file ipmi.password=password.txt
 
         # For GitOps: write homelab.yaml and an encrypted Secret, and apply nothing
         homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal > secret.json
@@ -107,6 +123,7 @@ def init(
     options = InitOptions(
         pool=pool,
         file=file or Path(f"{pool}.yaml"),
+        autoscaling=autoscaling,
         apply=apply,
         print_secrets=print_secrets,
         repeated_flags=[*pool_flags, f"--file={file}"] if file else pool_flags,

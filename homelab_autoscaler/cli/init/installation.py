@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1 import Group, GroupCondition, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.cli.lookup import find_operator_nodes
 from homelab_autoscaler.doctor.cluster import is_lease_held
+from homelab_autoscaler.doctor.state import find_chart_autoscaler
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
@@ -30,6 +31,7 @@ class Installation:
         timeout: Seconds to wait for each result from the operator.
         nodes: The Kubernetes nodes by name.
         slots: The slots of all namespaces.
+        has_autoscaler: Whether the chart's Cluster Autoscaler is running, or another one is connected.
 
     Raises:
         CommandError: The operator is not installed or not running.
@@ -62,6 +64,12 @@ class Installation:
         self.operator_nodes = find_operator_nodes(client)
         self.nodes = {node.name: node for node in sorted(client.list(CoreNode).items, key=lambda node: node.name)}
         self.groups = {group.name: group for group in client.list(Group, self.namespace).items}
+        autoscaler = find_chart_autoscaler(client, self.operator_namespace)
+        self.has_autoscaler = (autoscaler is not None and autoscaler.spec.replicas != 0) or any(
+            entry.type == GroupCondition.AUTOSCALER_CONNECTED and entry.status == "True"
+            for group in self.groups.values()
+            for entry in group.status.conditions
+        )
 
     def unavailable_reason(self, node: CoreNode) -> str:
         """Return why a node without a slot in the pools' namespace cannot be added, as a phrase after "it", or ""."""

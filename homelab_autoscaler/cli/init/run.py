@@ -15,8 +15,16 @@ from pydantic import ValidationError
 
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
+from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.init.answers import contradicts
+from homelab_autoscaler.cli.init.autoscaling import (
+    Autoscaling,
+    autoscaling_warnings,
+    choose_autoscaling,
+    describe_power_off,
+    wake_for,
+)
 from homelab_autoscaler.cli.init.discovery import lookup_slot
 from homelab_autoscaler.cli.init.settings import DeviceForm
 from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
@@ -63,12 +71,14 @@ class InitOptions:
     """The flags of `init` that apply to the whole run.
 
     Attributes:
+        autoscaling: None if the user has not decided yet.
         apply: None if the user has not decided yet.
         repeated_flags: The flags with which another run finds the same pool and file.
     """
 
     pool: str
     file: Path
+    autoscaling: Autoscaling | None
     apply: bool | None
     print_secrets: bool
     repeated_flags: Sequence[str]
@@ -188,24 +198,39 @@ class Init:
             if name not in self._slots:
                 self._installation.check_available(name, self._options.pool)
 
-    def _group_in_file(self, name: str) -> JsonObject | None:
-        groups = (body for body in (*self._in_file, *self._to_write) if body["kind"] == Group.resource.kind)
-        return next((body for body in groups if body["metadata"]["name"] == name), None)
+    def _find_group(self, name: str) -> Group | None:
+        """Return the Group from the cluster, or else from the file."""
+        bodies = (body for body in (*self._in_file, *self._to_write) if body["kind"] == Group.resource.kind)
+        in_file = (Group.from_json(body) for body in bodies if body["metadata"]["name"] == name)
+        return self._installation.groups.get(name) or next(in_file, None)
 
     def _define_group(self, new_nodes: Sequence[str]) -> None:
-        pool, nodes = self._options.pool, [self._installation.nodes[name] for name in new_nodes]
-        for warning in pool_warnings(nodes):
-            self._terminal.print(f"Warning: {warning}")
-        if new_nodes and pool not in self._installation.groups and self._group_in_file(pool) is None:
-            body = group_manifest(pool, self._installation.namespace, nodes)
-            self._installation.validate(Group, body)
+        installation, pool, choice = self._installation, self._options.pool, self._options.autoscaling
+        nodes = [installation.nodes[name] for name in new_nodes]
+        group = self._find_group(pool)
+        if group is None and nodes:
+            choice = choice or choose_autoscaling(self._terminal, has_cluster_autoscaler=installation.has_autoscaler)
+            body = group_manifest(pool, installation.namespace, nodes, choice.wake_for)
+            installation.validate(Group, body)
             self._to_write.append(body)
+            group = Group.from_json(body)
+        if group is None:
+            return
+        if choice is not None and choice.wake_for is not wake_for(group):
+            raise UsageError(
+                f'--autoscaling {choice}: pool "{pool}" already has other settings, and init does not overwrite them. '
+                "Edit spec.wakeOnDemand of its Group, or choose another pool with --pool."
+            )
+        for warning in autoscaling_warnings(choice, has_cluster_autoscaler=installation.has_autoscaler):
+            self._terminal.print(f"Warning: {warning}")
+        if wake_for(group) is not WakeFor.ALL and choice is not Autoscaling.NONE:
+            for warning in pool_warnings(nodes):
+                self._terminal.print(f"Warning: {warning}")
 
     def _check_adoption(self, unapplied: Sequence[Node]) -> None:
         """Raise UsageError if applying a slot would power its machine off."""
         for pool in sorted({slot.group for slot in unapplied}):
-            body = self._group_in_file(pool)
-            group = self._installation.groups.get(pool) or (Group.from_json(body) if body else None)
+            group = self._find_group(pool)
             if group is None or not group.spec.adopt_running_machines:
                 raise UsageError(
                     f'pool "{pool}" would power the new machines off, because it has no Group with '
@@ -334,9 +359,8 @@ class Init:
 
     def _apply(self, slots: Sequence[Node]) -> bool:
         """Create the slots and their Groups if the user agrees, and wait until the machines are adopted."""
-        self._terminal.print(
-            "The machines stay on for now. If Cluster Autoscaler is installed, it powers them off when they are idle."
-        )
+        for group in filter(None, map(self._find_group, sorted({slot.group for slot in slots}))):
+            self._terminal.print(describe_power_off(group, has_cluster_autoscaler=self._installation.has_autoscaler))
         question = f"Apply {self._options.file} now?"
         if not (self._terminal.confirm(question, default=True) if self._options.apply is None else self._options.apply):
             return False
@@ -352,8 +376,8 @@ class Init:
                         kind, body | {"metadata": metadata}, self._installation.namespace
                     )
         self._wait_until_adopted(slots)
-        unclaim = self._installation.command("unclaim", slots[0].name)
-        self._terminal.print(f"To power a machine off yourself, run: {unclaim}")
+        for purpose, command in (("keep a machine on", "claim"), ("power a machine off now", "unclaim")):
+            self._terminal.print(f"To {purpose}, run: {self._installation.command(command, slots[0].name)}")
         return True
 
     def _wait_until_adopted(self, slots: Sequence[Node]) -> None:

@@ -13,13 +13,13 @@ from devices.ipmi import IpmiBmc
 from devices.openssh import OpenSshMachine
 from devices.sushy import SushyBmc
 from doc_snippets import code_blocks
-from installed.cluster import InstalledCluster
+from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 from terminal import run_in_terminal
 
 from homelab_api.core import CoreNode, Secret
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node, SlotPower
-from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import AUTOSCALER, POOLS_NAMESPACE
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
 
@@ -65,6 +65,9 @@ class Lab:
     def slots_in_file(self):
         bodies = yaml.safe_load_all(self.file.read_text())
         return {body["metadata"]["name"]: body["spec"] for body in bodies if body["kind"] == "Node"}
+
+    def group_in_file(self):
+        return next(body["spec"] for body in yaml.safe_load_all(self.file.read_text()) if body["kind"] == "Group")
 
     def names(self, kind):
         return {obj.name for obj in self.cluster.client.list(kind, POOLS_NAMESPACE).items if self.pool in obj.name}
@@ -126,6 +129,9 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
             ("Which nodes", "cp"),
             ("Try again", ""),
             ("Which nodes", server),
+            ("Autoscaling", "5"),
+            ("Try again", ""),
+            ("Autoscaling", ""),
             ("Number", "4"),
             ("redfish.address", f"127.0.0.1:{bmc.port}"),
             ("redfish.username", "admin"),
@@ -136,6 +142,8 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
     assert re.search(r"cp +no, it is a control plane node", screen)
     assert f"PASS  {server}" in screen
     assert f"power test {server}" in screen
+    assert re.search(r"powers off each machine, .* for 10 min.*\nApply", screen), "the user is told before the decision"
+    assert lab.cluster.client.get(Group, lab.pool, POOLS_NAMESPACE).spec.wake_on_demand.pods == "All"
     assert bmc.secrets["password"] not in screen
     certificate = ssl.PEM_cert_to_DER_cert((bmc.folder / "bmc.crt").read_text())
     redfish = lab.slots_in_file()[server]["power"]["redfish"]
@@ -269,6 +277,7 @@ def test_terminal_dialogue_asks_for_the_requests_of_http(lab):
 
     lab.init_in_terminal(
         ("Which nodes", node),
+        ("Autoscaling", "4"),
         ("Number", "http"),
         ("http.address", "button.invalid"),
         ("http.powerOn", "{method: POST, path: /press}"),
@@ -285,11 +294,47 @@ def test_terminal_dialogue_asks_for_the_requests_of_http(lab):
     assert (power["shutdown"]["http"]["toggle"], power["shutdown"]["http"]["status"]["onValues"]) == (True, ["ON"])
 
 
+def plug_flags(address):
+    return ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={address}", "--set=plug.cutRunning=true"]
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("replicas", "flags", "pods", "message"),
+    [
+        (1, [], "Pinned", "Cluster Autoscaler is running. It powers off"),
+        (0, [], "All", "including one that is running now"),
+        (1, ["--autoscaling=wake-on-demand"], "All", "including one that is running now"),
+        (1, ["--autoscaling=none"], None, "clusterAutoscaler.enabled=false"),
+        (0, ["--autoscaling=none"], None, "stay on until you release them"),
+        (0, ["--autoscaling=cluster-autoscaler"], None, "clusterAutoscaler.enabled=true"),
+        (0, ["--autoscaling=both"], "Pinned", "clusterAutoscaler.enabled=true"),
+    ],
+)
+def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, replicas, flags, pods, message):
+    deployment = ("deployment", AUTOSCALER, f"--namespace={OPERATOR_NAMESPACE}")
+    lab.cluster.kubectl("create", *deployment, "--image=unused", f"--replicas={replicas}")
+    request.addfinalizer(lambda: lab.cluster.kubectl("delete", *deployment))
+
+    assert message in lab.init(lab.machine("m"), *plug_flags(lab.pool), *flags).stdout
+    assert lab.group_in_file().get("wakeOnDemand", {}).get("pods") == pods
+
+
+@pytest.mark.exhaustive
+def test_existing_pool_does_not_get_wake_on_demand(lab):
+    group = {"metadata": {"name": lab.pool}, "spec": {"adoptRunningMachines": True}}
+    lab.cluster.client.create_json(Group, group, POOLS_NAMESPACE)
+    arguments = [lab.machine("m"), *plug_flags(lab.pool)]
+
+    assert "Edit spec.wakeOnDemand" in lab.init(*arguments, "--autoscaling=wake-on-demand", code=2).stderr
+    assert "stay on until you release them" in lab.init(*arguments).stdout
+    assert "wakeOnDemand" not in lab.file.read_text()
+
+
 def test_second_machine_on_one_device_is_rejected(lab):
     first, second = lab.machine("1"), lab.machine("2")
-    flags = ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={lab.pool}", "--set=plug.cutRunning=true"]
 
-    assert f"also used by slot {first}" in lab.init(first, second, *flags, code=2).stderr
+    assert f"also used by slot {first}" in lab.init(first, second, *plug_flags(lab.pool), code=2).stderr
     assert not lab.file.exists()
 
 
@@ -342,9 +387,8 @@ def test_invalid_input_names_the_fix_and_leaves_nothing_behind(lab, flags, messa
 
 def test_pool_that_would_power_new_machines_off_is_rejected(lab):
     lab.cluster.client.create_json(Group, {"metadata": {"name": lab.pool}, "spec": {}}, POOLS_NAMESPACE)
-    flags = ["--power=plug", "--set=plug.kind=shelly", "--set=plug.address=a", "--set=plug.cutRunning=true"]
 
-    assert "adoptRunningMachines" in lab.init(lab.machine("m"), *flags, "--apply", code=2).stderr
+    assert "adoptRunningMachines" in lab.init(lab.machine("m"), *plug_flags("a"), "--apply", code=2).stderr
     assert lab.names(Node) == set()
 
 

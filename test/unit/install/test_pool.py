@@ -4,6 +4,7 @@ import pytest
 
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.install.pool import exclusion_reason, group_manifest, pool_warnings, slot_manifest, slot_name
 
 ARCH = "kubernetes.io/arch"
@@ -31,6 +32,11 @@ def test_group_adopts_running_machines_and_names_a_shared_architecture(architect
     assert spec.manual_power_on.keep_for.total_seconds() == 7200
     assert spec.adopt_running_machines
     assert (spec.template.labels if spec.template else {}) == labels
+
+
+def test_group_with_wake_on_demand_is_not_tied_to_an_architecture():
+    spec = Group.from_json(group_manifest("rack", "pool", [node("w", {ARCH: "arm64"})], WakeFor.ALL)).spec
+    assert (spec.wake_on_demand.pods, spec.template) == (WakeFor.ALL, None)
 
 
 @pytest.mark.parametrize(
