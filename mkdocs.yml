@@ -74,6 +74,7 @@ nav:
           - guides/power/shared-devices.md
       - Request machines:
           - guides/cluster-autoscaler.md
+          - guides/choose-autoscaling.md
           - guides/schedules.md
           - guides/schedule-providers.md
           - guides/workload-clusters.md

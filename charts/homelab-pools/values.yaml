@@ -11,6 +11,10 @@ keep: true
 # off. A machine's `kubernetesNodeName` defaults to its name.
 groups: {}
 #  rack:
+#    wakeOnDemand: {idleTimeout: 10m}
+#    maintenance: {afterOff: 14d, duration: 1h}
+#    ups:
+#      nut: {address: "ups.lan:3493", name: rack}
 #    template:
 #      capacity: {cpu: "8", memory: 32Gi}
 #    machines:

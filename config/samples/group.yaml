@@ -1,22 +1,39 @@
-# A pool of machines. Cluster Autoscaler sees it as one node group.
+# A pool of machines.
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Group
 metadata:
   name: rack
 spec:
   # Keep machines on if they are already running when you add them. Without this setting, the operator powers them off,
-  # because they have no claim. Cluster Autoscaler can still scale them down later.
+  # because they have no claim. They are still powered off later, when they are idle.
   adoptRunningMachines: true
 
   # Keep a machine on for this long if you power it on manually. Without this setting, it is powered off again at once.
   manualPowerOn:
     keepFor: 2h
 
+  # Power machines on for pending pods, and off when no pod needs them. If Cluster Autoscaler scales this pool, set
+  # `pods: Pinned` or remove this setting.
+  wakeOnDemand:
+    pods: All
+    idleTimeout: 10m
+
+  # Boot a machine that has been off for a long time, for upgrades and certificate renewal.
+  #   maintenance:
+  #     afterOff: 14d
+  #     duration: 1h
+
+  # Power the machines off while their UPS is on battery. The Helm value ups.servers must list the address.
+  #   ups:
+  #     nut: {address: "ups.lan:3493", name: rack}
+  #     shedAfter: 2m
+  #     resumeAfter: 5m
+
   minSize: 0
   maxSize: 3
 
-  # Set these options only if this pool needs different values from your other pools. Otherwise use Cluster Autoscaler's
-  # flags. With any of them set, Cluster Autoscaler 1.35 or later can request an extra machine while one is booting.
+  # Set these options for Cluster Autoscaler only if this pool needs different values from your other pools. Otherwise use
+  # its flags. With any of them set, Cluster Autoscaler 1.35 or later can request an extra machine while one is booting.
   #   maxNodeProvisionTime: 15m
   #   scaleDownUnneededTime: 10m
   #   scaleDownUtilizationThreshold: "0.5"
@@ -25,7 +42,7 @@ spec:
   # list if your network plugin sets no such taint.
   nodeReadinessTaints: []
 
-  # The resources and labels of one machine. Required to scale up from zero. Put numbers in quotes.
+  # The resources and labels of one machine. Required for machines that have never been on. Put numbers in quotes.
   template:
     capacity:
       cpu: "8"

@@ -1,5 +1,5 @@
-# A manual claim. It powers rack-1 on and keeps it on until you delete the claim. Cluster Autoscaler does not scale the
-# machine down.
+# A manual claim. It powers rack-1 on and keeps it on until you delete the claim. The machine stays on even if it is
+# idle.
 #
 # `homelab-autoscaler claim rack-1` creates the same claim and calculates its deadline. In a manifest, set
 # spec.deadlineAt to at least 12m10s from now, for example to the output of `date -u -d '+15 min' +%FT%TZ`. Without a

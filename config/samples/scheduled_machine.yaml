@@ -1,4 +1,4 @@
-# Keeps rack-2 on from 9:00 to 18:00 on weekdays and off at all other times, regardless of Cluster Autoscaler.
+# Keeps rack-2 on from 9:00 to 18:00 on weekdays and off at all other times, regardless of pending pods.
 #
 # spec.enabled is not set, so that a GitOps tool does not revert it when you disable the schedule manually.
 apiVersion: 5spot.finos.org/v1beta1
@@ -8,7 +8,7 @@ metadata:
 spec:
   slotRef:
     name: rack-2
-  # With OnDemand, the schedule only limits when Cluster Autoscaler and users can claim the machine.
+  # With OnDemand, the schedule only limits when pending pods and users can claim the machine.
   mode: Always
   schedule:
     timezone: Europe/Berlin

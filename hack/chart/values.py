@@ -111,7 +111,9 @@ VALUES = (
         {"items": _NAME, "uniqueItems": True},
     ),
     ChartValue(
-        "clusterAutoscaler.enabled", False, "Install Cluster Autoscaler, so that pending pods power machines on."
+        "clusterAutoscaler.enabled",
+        False,
+        "Install Cluster Autoscaler. Pools that use only wake on demand do not need it.",
     ),
     ChartValue(
         "clusterAutoscaler.kubernetesMinor",

@@ -37,6 +37,14 @@ def test_pool_keeps_running_and_manually_started_machines_on_by_default():
     assert group["spec"] == {"adoptRunningMachines": True, "manualPowerOn": {"keepFor": "2h"}}
 
 
+def test_wake_on_demand_maintenance_and_ups_are_passed_to_the_group():
+    ups = {"nut": {"address": "ups.lan:3493", "name": "rack"}, "shedBelowCharge": 40}
+    settings = {"wakeOnDemand": {}, "maintenance": {"afterOff": "14d"}, "ups": ups}
+    (group,) = yaml.safe_load_all(render({"groups": {"rack": settings}}).stdout)
+    assert settings.items() <= group["spec"].items()
+    assert "wakeOnDemand" in render({"groups": {"rack": {"wakeOnDemand": True}}}).stderr
+
+
 def test_schedule_providers_are_rendered_with_their_kind():
     values = {"timeBasedSchedules": {"nights": {"timezone": "UTC"}}, "prometheusSchedules": {"sun": {"query": "up"}}}
     objects = yaml.safe_load_all(render(values).stdout)

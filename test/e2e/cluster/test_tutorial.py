@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import pytest
 from doc_snippets import DOCS
-from environments.installers import Helm, Release, autoscaler_image
+from environments.installers import Helm, Release
 from environments.machines import set_power_manually
 from installed.cluster import PATH
 from installed.helm import CHART
@@ -69,13 +69,12 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
     empty_pool, installation, e2e_environment, cluster, machines, tmp_path
 ):
     machine, other = machines
-    images = {"image": e2e_environment.image, "clusterAutoscaler.image": autoscaler_image(e2e_environment, cluster)}
-    chart = f"{CHART} --values={e2e_environment.values or os.devnull}"
+    repository, _, tag = e2e_environment.image.rpartition(":")
+    chart = (
+        f"{CHART} --values={e2e_environment.values or os.devnull} --set image.repository={repository},image.tag={tag}"
+    )
     if e2e_environment.install != "helm":
         chart += " --take-ownership"  # Of the admission policy that an uninstall keeps.
-    for value, image in images.items():
-        repository, _, tag = image.rpartition(":")
-        chart += f" --set {value}.repository={repository},{value}.tag={tag}"
     (server,) = {node["metadata"]["name"] for node in cluster.items("/api/v1/nodes")} - {machine.name, other.name}
 
     def set_up_machine(screen):
@@ -83,7 +82,13 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
         assert machine.run(block) == machine.run(block) == "Setup complete.\n", "the block can be run twice"
         return ""
 
-    dialogue = [("Which nodes", machine.name), ("Number", "1"), ("Press Enter", set_up_machine), ("Apply", "y")]
+    dialogue = [
+        ("Which nodes", machine.name),
+        ("Autoscaling", "1"),
+        ("Number", "1"),
+        ("Press Enter", set_up_machine),
+        ("Apply", "y"),
+    ]
     steps = tutorial_steps()
     init = next(step for step in steps if step.commands == "homelab-autoscaler init\n")
     # Without root, the power endpoint cannot use the default port. Docker changes a container's MAC address.
@@ -106,7 +111,7 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
         if machine.is_on() and empty_pool.slot(machine):
             assert "Wake-on: g" in machine.run("sudo ethtool eth0"), "the setting survives a boot"
 
-    assert power_states == [True, True, True, False, False, True, False]
+    assert power_states == [True, True, True, False, True, False]
     assert [entry.sender.partition(" from")[0] for entry in empty_pool.ledger()[-2:]] == ["magic packet"] * 2
     assert (empty_pool.commands(machine), empty_pool.commands(other)) == (["on", "on"], [])
     installation.doctor()
