@@ -146,7 +146,7 @@ def main() -> None:
     print(
         f"\nInstall with:\n  helm install {NAME} {source}"
         f" \\\n    --namespace {NAME}-system --create-namespace --wait"
-        " \\\n    --set wakeOnLan.enabled=true --set clusterAutoscaler.enabled=true"
+        " \\\n    --set wakeOnLan.enabled=true"
     )
 
 

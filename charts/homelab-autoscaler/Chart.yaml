@@ -2,7 +2,7 @@
 apiVersion: v2
 type: application
 name: homelab-autoscaler
-description: 'Power physical machines on and off for Cluster Autoscaler: claims decide, observation reports, nothing is stranded.'
+description: A Kubernetes operator that powers physical machines on when the cluster needs them, and off when they are idle.
 keywords:
 - kubernetes
 - operator

@@ -39,7 +39,7 @@ allNamespaces:
   namespaces: []
 
 clusterAutoscaler:
-  # Install Cluster Autoscaler, so that pending pods power machines on.
+  # Install Cluster Autoscaler. Pools that use only wake on demand do not need it.
   enabled: false
   # Kubernetes version that selects the image and RBAC rules of Cluster Autoscaler, for example 34 or "1.34". Defaults to the cluster's version. Set it if you use `helm template` without `--kube-version`.
   kubernetesMinor: ''

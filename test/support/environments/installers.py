@@ -33,6 +33,8 @@ class Release:
     image: str
     host_access: bool = False
     """Whether to enable the reclaim agent and Wake-on-LAN, whose pods run in the namespaces of a node."""
+    ups_server: str = ""
+    """The address of a NUT server that the operator may contact."""
 
 
 def kustomize_patch(kind: str, name: str, *values: tuple[str, object]) -> dict:
@@ -61,6 +63,7 @@ class Helm:
             "crds": {"keep": False},
             "agent": {"enabled": release.host_access},
             "wakeOnLan": {"enabled": release.host_access},
+            "ups": {"servers": [{"address": release.ups_server}] if release.ups_server else []},
             "clusterAutoscaler": {
                 "enabled": True,
                 "image": _image_values(autoscaler_image(self._env, self._cluster)),
@@ -134,6 +137,7 @@ class Kustomize:
         if self._env.component:
             components.append(self._env.component)
         image = (f"{CONTAINER}/image", release.image)
+        flags = [(f"{CONTAINER}/args/-", f"--ups-server={release.ups_server}")] if release.ups_server else []
         autoscaler = kustomize_patch(
             "Deployment",
             AUTOSCALER,
@@ -147,7 +151,7 @@ class Kustomize:
                 "resources": [os.path.relpath(path.resolve(), folder) for path in resources],
                 "components": [os.path.relpath(path.resolve(), folder) for path in components],
                 "patches": [
-                    kustomize_patch("Deployment", MANAGER, image),
+                    kustomize_patch("Deployment", MANAGER, image, *flags),
                     kustomize_patch("DaemonSet", "reclaim-agent", image),
                     autoscaler,
                 ],

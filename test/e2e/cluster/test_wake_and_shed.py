@@ -1,0 +1,105 @@
+"""End-to-end scenarios for wake on demand, UPS shedding and maintenance wake. Cluster Autoscaler is not running."""
+
+from datetime import UTC, datetime, timedelta
+from urllib.parse import urlsplit
+
+import pytest
+from devices.upsd import Upsd
+from environments.machines import GROUP
+from environments.pool import GROUPS
+from environments.workload import NAMESPACE
+
+from homelab_api.meta import format_time
+from kube_sandbox.apimachinery.objects import condition_is, uid
+
+# Each wait has its own timeout and error message, so the pytest timeout is disabled.
+pytestmark = [pytest.mark.cluster, pytest.mark.timeout(0)]
+
+POOL = f"{GROUPS}/{GROUP}"
+
+
+@pytest.mark.kubelet
+def test_pod_with_a_local_volume_wakes_only_its_own_machine(pool, installation, cluster, workload, machines):
+    other, machine = machines  # Without the volume, the first machine would be chosen.
+    pool.define(machine)
+    pool.define(other)
+    cluster.patch(POOL, {"spec": {"wakeOnDemand": {"idleTimeout": "5s"}}})
+    workload.mount_local_volume(machine.node_name, "/var/tmp")
+
+    def wake():
+        workload.scale(1)
+        ((pod, node_name),) = workload.running().items()
+        claim = pool.until_ready(machine)["spec"]
+        assert (node_name, claim["request"]["call"]) == (machine.node_name, "WakeOnDemand")
+        assert f"{NAMESPACE}/{pod}" in claim["requestedBy"]
+
+    wake()
+    node_uid = uid(machine.node())
+    installation.doctor()
+    assert pool.commands(machine) == ["on"], "the machine stays on while its pod runs"
+
+    workload.scale(0)
+    cluster.until("the node is kept", lambda: not pool.claims(machine) and condition_is(machine.node(), "Suspended"))
+    assert not machine.is_on()
+
+    wake()  # The scheduler now sees a cordoned and tainted node.
+    assert uid(machine.node()) == node_uid
+    assert (pool.commands(machine), pool.commands(other)) == (["on", "off", "on"], [])
+
+
+@pytest.fixture
+def ups(e2e_environment):
+    """A NUT server on this computer, at the address at which the cluster reaches the power endpoint."""
+    with Upsd(urlsplit(e2e_environment.power_url_in_cluster or e2e_environment.power_url).hostname) as server:
+        yield server
+
+
+@pytest.mark.exhaustive
+def test_power_cut_sheds_the_pool_and_the_manual_claim_returns(ups, pool, installation, cluster, workload, machines):
+    machine, other = machines
+    installation.install(ups_server=ups.address)
+    pool.define(machine)
+    pool.define(other)
+    timers = {"shedAfter": "2s", "drainTimeout": "2s", "resumeAfter": "2s", "resumeAboveCharge": 60}
+    cluster.patch(POOL, {"spec": {"ups": {"nut": {"address": ups.address, "name": ups.name}, **timers}}})
+    expiry = format_time(datetime.now(UTC) + timedelta(hours=2))
+    pool.create_claim(machine, expiresAt=expiry)
+    pool.until_ready(machine)
+    workload.scale(1)
+    workload.create_pdb()
+
+    def until_state(state):
+        cluster.until(
+            f"the UPS state is {state}", lambda: cluster.get(POOL)["status"].get("ups", {}).get("state") == state
+        )
+
+    until_state("Mains")
+    ups.set("OB", charge=50)
+    pool.until_off(machine)
+
+    ups.set("OL")
+    until_state("Recovering")
+    assert (pool.claims(machine), pool.commands(machine)) == ([], ["on", "off"])
+
+    ups.set("OL", charge=70)
+    claim = pool.until_ready(machine)["spec"]
+    assert (claim["request"]["call"], claim["expiresAt"]) == ("Manual", expiry)
+    cluster.until("the workload runs again", workload.running)
+    assert (pool.commands(machine), pool.commands(other)) == (["on", "off", "on"], [])
+    installation.doctor()
+
+
+@pytest.mark.exhaustive
+def test_maintenance_wake_boots_a_machine_and_ends_by_itself(pool, installation, cluster, machines):
+    machine = machines[0]
+    pool.define(machine)
+
+    cluster.patch(POOL, {"spec": {"maintenance": {"afterOff": "2s", "duration": "10s"}}})
+
+    (claim,) = cluster.until("the machine is claimed", lambda: pool.claims(machine))
+    assert claim["spec"]["request"]["call"] == "Maintenance"
+    cluster.patch(POOL, {"spec": {"maintenance": {"afterOff": "14d"}}})  # Otherwise the next wake would follow at once.
+    pool.until_off(machine)
+    assert pool.slot(machine)["status"]["lastClaim"]["reachedReady"]
+    assert pool.commands(machine) == ["on", "off"]
+    installation.doctor()
