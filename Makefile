@@ -76,12 +76,14 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit
 
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
-	@for suite in test test-slow test-exhaustive test-cluster test-partners test-chart test-security test-web-ui \
+	@for suite in test test-slow test-exhaustive test-partners test-cluster test-chart test-security test-web-ui \
 		test-monitoring test-kinds test-runtime test-newest-python test-home-assistant; \
-		do $(MAKE) --no-print-directory $$suite PARTNERS=partners || exit; done
+		do $(MAKE) --no-print-directory $$suite PARTNERS=partners SCENARIOS='cluster and not kubelet' || exit; done
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
+	@# Without apt, only the UPS scenario fails.
+	-@test -x /lib/nut/upsd || $(call apt,nut-server)
 ifeq ($(OFFLINE),1)
 	@$(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python $(ARGS)
 else
@@ -156,9 +158,10 @@ test-slow: $(TEST_ENV) ## Run the tests that are too slow for the short suite
 test-exhaustive: $(TEST_ENV) ## Run the slowest tests and the remaining cases of the large test matrices
 	@$(SUITE)=exhaustive $(ARGS)
 
+SCENARIOS ?= cluster and not kubelet and not exhaustive
 .PHONY: test-cluster
 test-cluster: $(TEST_ENV) ## Run the end-to-end tests on the sandbox or your own cluster (see docs/contributing/e2e.md)
-	@$(BIN)/python -m pytest -v --tb=short -m 'cluster and not kubelet' -p no:randomly test/e2e/cluster $(ARGS)
+	@$(BIN)/python -m pytest -v --tb=short -m '$(SCENARIOS)' -p no:randomly test/e2e/cluster $(ARGS)
 
 # Network tools and real servers for the power driver tests.
 SERVERS := curl dropbear-bin gnutls-bin ipmitool iproute2 iputils-ping libvirt-clients mosquitto mosquitto-clients nftables nginx-light nut-server openipmi openssh-server openssl procps snmp snmpd sudo
