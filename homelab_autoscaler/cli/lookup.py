@@ -8,10 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.core import Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
 from homelab_autoscaler.runtime import ApiError, KindNotServedError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -24,12 +22,6 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.runtime import Client
-
-
-def find_operator_nodes(client: Client) -> set[str]:
-    """Return the names of the nodes on which a leading operator pod runs."""
-    leaders = client.list(Pod, find_operator_namespace(client), label_selector=f"{names.LABEL_LEADER}=true").items
-    return {pod.spec.node_name for pod in leaders}
 
 
 def list_slot_schedules(client: Client, slot: Node) -> list[ScheduledMachine]:

@@ -41,6 +41,9 @@ class DoctorCheck(StrEnum):
     RECLAIM_AGENT = "ReclaimAgent"
     SCHEDULE_PROVIDERS = "ScheduleProviders"
     WORKLOAD_CLUSTERS = "WorkloadClusters"
+    WAKE_ON_DEMAND = "WakeOnDemand"
+    UPS = "UPS"
+    MAINTENANCE = "Maintenance"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 

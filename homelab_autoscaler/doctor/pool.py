@@ -1,4 +1,4 @@
-"""Checks the pools: node names, unmanaged nodes, Job placement, boot times, Node objects, agents and conditions."""
+"""Checks the pools: node names, unmanaged nodes, Job placement, boot times, Node objects and agents."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.conditions import Severity, sanitize_message
+from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import MachineCondition
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, PowerState, SlotCondition
+from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE, StorageReason
 from homelab_autoscaler.phase import observed_power
@@ -19,9 +19,7 @@ from homelab_autoscaler.settings import Settings
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_api.conditions import ConditionType
     from homelab_api.core import CoreNode
-    from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.doctor.state import DoctorState
 
 
@@ -255,30 +253,3 @@ def check_workload_clusters(state: DoctorState) -> Iterator[Finding]:
     ]
     if count := len({subject for subject, _ in reported}):  # Most installations have no workload cluster.
         yield from findings or [check.passed(f"The operator can reach the workload clusters of {count} machine(s).")]
-
-
-def check_conditions(state: DoctorState) -> Iterator[Finding]:
-    """Report abnormal conditions. One that also occurs in a healthy pool, such as a freeze, is only a warning."""
-    check = DoctorCheck.CONDITIONS
-    # Skip a terminal claim unless its machine may still be on. Its slot reports any problem that remains.
-    claims = [claim for claim in state.claims if claim.holds_machine]
-    reported: list[tuple[type[ConditionType], Group | Node | NodeClaim, str, str]] = [
-        *((GroupCondition, group, f"pool/{state.name_of(group)}", "status") for group in state.groups),
-        *((SlotCondition, slot, state.name_of(slot), f"explain {slot.name}") for slot in state.slots),
-        *(
-            (ClaimCondition, claim, f"nodeclaim/{state.name_of(claim)}", f"explain {claim.slot_name}")
-            for claim in claims
-        ),
-    ]
-    findings = []
-    for condition_types, obj, subject, command in reported:
-        for entry in condition_types.abnormal(obj.status.conditions):
-            report = check.failed if condition_types.severity(entry) is Severity.PROBLEM else check.warning
-            fix = f"Run `homelab-autoscaler {command}`, and see docs/reference/reasons.md#{entry.type.lower()}."
-            findings.append(report(f"{entry.type}: {entry.message or entry.reason}", subject, fix=fix))
-    if findings:
-        yield from findings
-    elif any(obj.status.conditions for _, obj, _, _ in reported):
-        yield check.passed("No pool, machine or claim reports a problem.")
-    else:
-        yield check.skipped("No pool or machine has a status yet.")

@@ -19,7 +19,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.install.lookup import find_operator_namespace
+from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, HOMECLUSTER, ControllerDetector
@@ -125,6 +125,7 @@ class DoctorState:
         enforced_policies: The admission policies that are bound with `Deny`, or None if they may not be read.
         webhook: The webhook configuration, or None if it is missing or may not be read.
         leader_leases: The operator's leader election Leases, or None if they may not be read.
+        operator_nodes: The nodes on which the operator runs. Empty if its pods may not be read.
         kubelet_leases: The kubelet Leases by node name, or None if they may not be read.
         autoscaler: Cluster Autoscaler's Deployment, or None if it is missing or may not be read.
         agent_pods: The pods of the reclaim agents, or None if they may not be read.
@@ -152,6 +153,7 @@ class DoctorState:
     enforced_policies: frozenset[str] | None = None
     webhook: ValidatingWebhookConfiguration | None = None
     leader_leases: Sequence[Lease] | None = None
+    operator_nodes: frozenset[str] = frozenset()
     kubelet_leases: dict[str, Lease] | None = None
     autoscaler: Deployment | None = None
     agent_pods: Sequence[Pod] | None = None
@@ -208,6 +210,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         leader_leases=_read_if_permitted(
             lambda: client.list(Lease, target.operator_namespace, field_selector=f"metadata.name={LEADER_LEASE}").items
         ),
+        operator_nodes=frozenset(_read_if_permitted(lambda: find_operator_nodes(client)) or ()),
         kubelet_leases=None if leases is None else {lease.name: lease for lease in leases},
         autoscaler=_read_autoscaler(client, target),
         agent_pods=_read_if_permitted(lambda: list_agent_pods(client, names.AGENT_NAMESPACE)),

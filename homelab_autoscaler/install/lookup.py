@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from homelab_api import names
+from homelab_api.core import Pod
 from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_autoscaler.install.permissions import WEBHOOK_CONFIGURATION
 from homelab_autoscaler.runtime import Client, ForbiddenError, NotFoundError
@@ -22,3 +23,9 @@ def find_operator_namespace(client: Client) -> str | None:
         return names.DEFAULT_NAMESPACE
     services = (webhook["clientConfig"].get("service") for webhook in webhooks)
     return next((service["namespace"] for service in services if service), names.DEFAULT_NAMESPACE)
+
+
+def find_operator_nodes(client: Client) -> set[str]:
+    """Return the names of the nodes on which a leading operator pod runs."""
+    leaders = client.list(Pod, find_operator_namespace(client), label_selector=f"{names.LABEL_LEADER}=true").items
+    return {pod.spec.node_name for pod in leaders}

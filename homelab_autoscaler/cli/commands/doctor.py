@@ -23,7 +23,7 @@ from homelab_autoscaler.cli.errors import CommandError, ExitCode
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.doctor import autoscaler, devices, migration, pool
+from homelab_autoscaler.doctor import autoscaler, conditions, devices, features, migration, pool
 from homelab_autoscaler.doctor import cluster as installation
 from homelab_autoscaler.doctor.finding import CheckOutcome
 from homelab_autoscaler.doctor.state import DoctorTarget, list_in_pools, read_doctor_state
@@ -60,7 +60,10 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_reclaim_agents,
     pool.check_schedule_providers,
     pool.check_workload_clusters,
-    pool.check_conditions,
+    features.check_wake_on_demand,
+    features.check_ups,
+    features.check_maintenance,
+    conditions.check_conditions,
     autoscaler.check_autoscaler,
 )
 _COLORS: Final = {CheckOutcome.PASS: "green", CheckOutcome.WARN: "yellow", CheckOutcome.FAIL: "red"}

@@ -17,9 +17,9 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.app import App
 from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.lookup import find_operator_nodes
 from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
 from homelab_autoscaler.install.agent import IMAGE, agent_objects, agent_teardown_script
+from homelab_autoscaler.install.lookup import find_operator_nodes
 from homelab_autoscaler.install.migrate import find_mounted_objects, find_skip_reason, is_pool_object, migrate_object
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.pool import exclusion_reason, group_manifest, pool_warnings, slot_manifest, slot_name

@@ -9,10 +9,9 @@ from homelab_api.core import CoreNode, Lease
 from homelab_api.v2alpha1 import Group, GroupCondition, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
-from homelab_autoscaler.cli.lookup import find_operator_nodes
 from homelab_autoscaler.doctor.cluster import is_lease_held
 from homelab_autoscaler.doctor.state import find_chart_autoscaler
-from homelab_autoscaler.install.lookup import find_operator_namespace
+from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, InvalidError, KindNotServedError, NotFoundError

@@ -145,7 +145,10 @@ def test_healthy_cluster_passes_every_check(healthy):
         DoctorCheck.WORKLOAD_CLUSTERS,
         DoctorCheck.POWER_METERS,
         DoctorCheck.SCHEDULE_PROVIDERS,
-    }, "MAC addresses are checked only on request, and meters and schedule providers only if they are used"
+        DoctorCheck.WAKE_ON_DEMAND,
+        DoctorCheck.UPS,
+        DoctorCheck.MAINTENANCE,
+    }, "MAC addresses are checked only on request, and optional features only if they are used"
 
 
 def test_running_five_spot_controller_fails_the_migration_check(healthy):
