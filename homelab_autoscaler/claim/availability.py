@@ -13,6 +13,7 @@ from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.shed_record import ShedRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -97,6 +98,8 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     # Until the pool is shed, a running machine can still be handed over.
     if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or observed_power(inputs.node) is PowerState.OFF):
         yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
+    elif ShedRecord.read(slot) is not None:
+        yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )

@@ -23,6 +23,7 @@ import secrets
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeVar
 
 from homelab_api import names
@@ -31,6 +32,7 @@ from homelab_api.v2alpha1 import (
     MAX_DRAIN_TIMEOUT,
     ClaimPhase,
     ClaimSlotRef,
+    Group,
     Node,
     NodeClaim,
     NodeClaimRequest,
@@ -51,9 +53,10 @@ from homelab_autoscaler.runtime.errors import (
     ServerTimeoutError,
     TransportError,
 )
+from homelab_autoscaler.slot.power_cut import claim_refusal
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
@@ -150,9 +153,19 @@ class ClaimRequest:
 
 
 class ClaimFactory:
-    """Builds, creates and releases claims. It is stateless and thread-safe."""
+    """Builds, creates and releases claims. It is stateless and thread-safe.
 
-    def __init__(self, store: ClaimStore, clock: Clock, settings: Settings) -> None:
+    `get_group` returns a cached Group by name and namespace. Without it, Groups are read from the store.
+    """
+
+    def __init__(
+        self,
+        store: ClaimStore,
+        clock: Clock,
+        settings: Settings,
+        get_group: Callable[[str, str], Group | None] | None = None,
+    ) -> None:
+        self._get_group = get_group or partial(self._get, Group)
         self._store = store
         self._clock = clock
         self._settings = settings
@@ -202,6 +215,7 @@ class ClaimFactory:
         Raises:
             SlotTakenError: The slot has an active claim, or a finished claim still has the name.
             SlotGoneError: The slot no longer exists or is being deleted.
+            SlotUnavailableError: The slot's pool is shed because of a power cut.
             ApiError: A request failed, and reading the claim back did not resolve it.
         """
         claim = self.create_unverified(slot, request, read_at=read_at)
@@ -219,6 +233,8 @@ class ClaimFactory:
             slot = self._refresh_slot(slot)
         if slot.deleting:
             raise SlotGoneError(f'slot "{slot.name}" is being deleted')
+        if slot.group and (refusal := claim_refusal(slot, self._get_group(slot.group, slot.namespace))):
+            raise SlotUnavailableError(refusal)
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
@@ -227,7 +243,9 @@ class ClaimFactory:
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            raise self._name_conflict_error(slot, self._get_claim(_name_for(slot, request), slot.namespace)) from None
+            raise self._name_conflict_error(
+                slot, self._get(NodeClaim, _name_for(slot, request), slot.namespace)
+            ) from None
 
     def verify(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
         """Check new claims for other active claims on the same slots, and delete the newer of each pair.
@@ -342,7 +360,7 @@ class ClaimFactory:
                 failure = error
             else:
                 return True
-            current = self._get_claim(claim.name, claim.namespace)
+            current = self._get(NodeClaim, claim.name, claim.namespace)
         # The last try may have taken effect although it returned an error.
         if current is None or current.uid != claim.uid or _is_release_done(current, drain_timeout):
             return True
@@ -387,9 +405,9 @@ class ClaimFactory:
             raise SlotGoneError(f'slot "{slot.name}" was deleted and created again')
         return fresh
 
-    def _get_claim(self, name: str, namespace: str) -> NodeClaim | None:
+    def _get(self, kind: type[T], name: str, namespace: str) -> T | None:
         try:
-            return self._store.get(NodeClaim, name, namespace)
+            return self._store.get(kind, name, namespace)
         except NotFoundError:
             return None
 
@@ -402,11 +420,13 @@ class ClaimFactory:
                 return self._store.create(claim)
             except (InternalServerError, ServerTimeoutError, TransportError) as error:
                 failure = error
-                existing = self._get_claim(claim.name, claim.namespace)
+                existing = self._get(NodeClaim, claim.name, claim.namespace)
             except AlreadyExistsError:
                 if failure is None:  # This is the first try, so the existing claim is not ours.
                     raise
-                existing = self._get_claim(claim.name, claim.namespace)  # An earlier try may have been stored late.
+                existing = self._get(
+                    NodeClaim, claim.name, claim.namespace
+                )  # An earlier try may have been stored late.
                 if existing is None or not _has_same_request_id(existing, claim):
                     raise
             if existing is not None:
@@ -431,7 +451,7 @@ class ClaimFactory:
             slot = self._refresh_slot(slot)
             if next_claim_name(slot) != name:
                 return slot
-            holder = self._get_claim(name, slot.namespace)
+            holder = self._get(NodeClaim, name, slot.namespace)
             if holder is None:
                 return slot
             if holder.active or self._clock.monotonic() >= deadline:

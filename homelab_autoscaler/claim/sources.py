@@ -45,6 +45,7 @@ class ClaimSource:
         cancels_schedule_skip: One of its claims makes a schedule stop skipping the current window.
         restored_after_power_cycle_test: The operator recreates its claim after `power test` has tested the machine. If
             False, `power test` does not test a machine that has such a claim.
+        restored_after_power_cut: The operator recreates its claim after UPS shedding. Other sources ask again.
         yields_to_users: A user's claim takes its machine over, instead of being rejected as a second claim.
         is_background: Its claims run a machine that no workload has requested. Every source may take the machine
             over. Cluster Autoscaler sees a free slot, and a failed boot does not count towards the slot's attempts.
@@ -65,6 +66,7 @@ class ClaimSource:
     early_deletion_is_deliberate: bool = False
     cancels_schedule_skip: bool = False
     restored_after_power_cycle_test: bool = False
+    restored_after_power_cut: bool = False
     yields_to_users: bool = False
     is_background: bool = False
     extended_by_cordon: bool = False
@@ -92,6 +94,7 @@ ADOPTION: Final = ClaimSource(
     machine_already_running=True,
     manager_only=True,
     restored_after_power_cycle_test=True,
+    restored_after_power_cut=True,
 )
 MANUAL: Final = ClaimSource(
     call=Call.MANUAL,
@@ -101,6 +104,7 @@ MANUAL: Final = ClaimSource(
     early_deletion_is_deliberate=True,
     cancels_schedule_skip=True,
     restored_after_power_cycle_test=True,
+    restored_after_power_cut=True,
 )
 MANUAL_POWER_ON: Final = ClaimSource(
     call=Call.MANUAL_POWER_ON,

@@ -76,7 +76,6 @@ class ControllerDependencies(Dependencies):
 
     Attributes:
         options: The installation's options.
-        groups: The cached Groups.
         reclaims: The cached NodeReclaims.
         scheduled_machines: The cached ScheduledMachines.
         schedule_states: Evaluates a schedule, for example whether its window is open, and caches the result.
@@ -113,11 +112,11 @@ class ControllerDependencies(Dependencies):
         super().__init__(manager, settings, options, schedules)
         client, recorder = self.client, self.recorder
         self.options = options
-        self.groups, self.reclaims = self.cache.lister(Group), self.cache.lister(NodeReclaim)
+        self.reclaims = self.cache.lister(NodeReclaim)
         identity_tracker = IdentityChangeTracker(self.identity_checker, self.slots_for_node)
         self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, identity_tracker)
-        self.claim_factory = ClaimFactory(client, self.clock, settings)
         self.workloads = Workloads(self.cache, self.clock, settings.retry_interval)
+        self.claim_factory = ClaimFactory(client, self.clock, settings, self.groups.get)
         self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)
         self._denial_reporter = DenialReporter(
             denials=self.denials,

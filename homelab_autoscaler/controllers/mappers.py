@@ -16,8 +16,10 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_scheduled_machine,
 )
 from homelab_autoscaler.runtime import Request
+from homelab_autoscaler.runtime.controller.predicate import changed
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job
@@ -25,6 +27,13 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
     from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
     from homelab_autoscaler.runtime import Lister
+
+freeze_or_power_cut_changed = changed(
+    lambda group: group.metadata.annotations,
+    find_power_cut,
+    lambda group: find_power_cut(group) and group.status.conditions,  # They show when a freeze stops blocking shedding.
+)
+"""Drops updates of a Group that affect neither its freeze nor its power cut."""
 
 
 class EventMappers:

@@ -26,6 +26,7 @@ from homelab_api.fivespot.v1beta1 import (
 )
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import schedule_denial_key
+from homelab_autoscaler.controllers.mappers import freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
 from homelab_autoscaler.controllers.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.lifecycle import events
@@ -41,7 +42,6 @@ from homelab_autoscaler.runtime import (
     Result,
     ServerClock,
 )
-from homelab_autoscaler.runtime.controller.predicate import annotations_changed
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS, NodeCluster
@@ -339,8 +339,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(CoreNode, mappers.schedules_of_node, in_informer_thread=True)
         .watches(Job, mappers.schedules_of_job, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.schedules_of_reclaim, namespace=namespace, in_informer_thread=True)
-        # A freeze postpones the release of a claim. It is an annotation on the Group.
-        .watches(Group, mappers.schedules_of_group, predicate=annotations_changed, namespace=namespace)
+        .watches(Group, mappers.schedules_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(reconciler)
     )

@@ -15,6 +15,7 @@ from homelab_autoscaler.controllers import (
     power_cycle,
     schedule,
     shipped_schedules,
+    ups,
 )
 from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
@@ -70,6 +71,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     claim_controller.setup(manager, deps)
     observation.setup(manager, deps)
     group.setup(manager, deps)
+    ups.setup(manager, deps)
     schedule.setup(manager, deps)
     shipped_schedules.setup(manager, deps)
     if not options.dry_run:

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.v2alpha1 import Node, NodeClaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.energy.metering import Metering
 from homelab_autoscaler.lifecycle.api_denials import ApiDenials
@@ -106,9 +106,10 @@ class Dependencies:
     Attributes:
         started_at: When this manager started.
         successor_lookups: The sources that may take over a machine, in order. A source adds itself in its `setup`.
-        slots: Lists slots from the cache. `claims` and `nodes` do the same for NodeClaims and Kubernetes Nodes.
+        slots: Lists slots from the cache. `groups`, `claims` and `nodes` do the same for their kinds.
         denials: Tracks the requests that the API server denies, so that they can be reported.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `evictor` and `drainer`.
+        checked_ups: The namespace and name of each Group whose UPS this process has tried to read.
         unlaunched: The startups that have recorded a pending shutdown but have not created their Job.
         previous_controller: Detects a running controller of homecluster-dev/homelab-autoscaler.
         device_cooldown: Enforces the pause between two Jobs for the same power device.
@@ -131,6 +132,7 @@ class Dependencies:
         self.settings, self.schedules, self.watch_namespace = settings, schedules, options.namespace
         self.started_at = clock.now()
         self.successor_lookups: list[SuccessorLookup] = []
+        self.groups = cache.lister(Group)
         self.slots, self.claims, self.nodes = cache.lister(Node), cache.lister(NodeClaim), cache.lister(CoreNode)
         self.protection = NodeProtection(
             allowed_nodes=options.allowed_nodes,
@@ -151,6 +153,7 @@ class Dependencies:
         self.pods = JobPodInspector(client, settings)
         self.power_status = PowerConditionTracker(client, self.pods)
         self.metering = Metering(cache, self.pods, manager.leadership)
+        self.checked_ups: set[tuple[str, str]] = set()
         self.unlaunched = UnlaunchedStartups()
         self.previous_controller = ControllerDetector(client, HOMECLUSTER)
 

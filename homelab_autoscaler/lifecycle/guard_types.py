@@ -8,7 +8,7 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.slot.node_protection import NodeProtection
 
@@ -107,6 +107,10 @@ class OperatorState:
     def schedule_objection(self, _snapshot: SlotSnapshot, _claim: NodeClaim | None, /) -> str:
         """Return why a schedule releases this claim, or a new one for None. "" if none does."""
         return ""
+
+    def has_checked_ups(self, _group: Group, /) -> bool:
+        """Return whether the Group's `status.ups` reflects an attempt of this process to read the UPS."""
+        return True
 
     def other_controller(self, _now: datetime, /) -> str | None:
         """Return a message about a running controller of another project that acts on slots, or None."""

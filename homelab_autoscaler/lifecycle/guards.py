@@ -34,6 +34,7 @@ from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
+from homelab_autoscaler.lifecycle.ups_guards import power_cut, recovering, ups_unread
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 from homelab_autoscaler.slot.takeover import TAKEOVER, is_inherited_node
@@ -61,6 +62,8 @@ def all_blockers(inputs: GuardInput) -> Iterator[Blocked]:
     guards = STARTUP_GUARDS if inputs.operation is Operation.START_NODE else SHUTDOWN_GUARDS
     if inputs.job is not None and not inputs.job.suspended:
         guards = tuple(guard for guard in guards if guard not in _TURN_GUARDS)
+    if inputs.snapshot.is_shed:
+        guards = tuple(guard for guard in guards if guard not in _SKIPPED_WHEN_SHED)
     return (blocked for guard in guards if (blocked := guard(inputs)))
 
 
@@ -409,8 +412,22 @@ def _has_begun(inputs: GuardInput) -> bool:
     return inputs.job is not None or can_reuse_sequence(inputs.snapshot)
 
 
-_TURN_GUARDS: Final = frozenset({claim_not_admitted, locked, startup_throttled, device_cooling_down})
+_TURN_GUARDS: Final = frozenset({ups_unread, claim_not_admitted, locked, startup_throttled, device_cooling_down})
 """The guards that only make an operation wait for its turn. An unsuspended Job has had its turn."""
+
+_SKIPPED_WHEN_SHED: Final = frozenset(
+    {
+        kept_on,
+        adoptable,
+        never_used,
+        claim_failed_while_running,
+        mass_failure,
+        return_grace,
+        flapping,
+        attempts_exhausted,
+    }
+)
+"""The guards that do not apply from UPS shedding until the pool resumes. The machine would lose power anyway."""
 
 STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
     reclaimed,
@@ -420,7 +437,9 @@ STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
     claim_expired,
     never_powers_on,
     frozen,
+    ups_unread,
     already_running,
+    power_cut,
     claim_not_admitted,
     schedule_closed,
     node_renamed,
@@ -438,10 +457,12 @@ SHUTDOWN_GUARDS: Final[tuple[Guard, ...]] = (
     no_longer_requested,
     still_requested,
     frozen,
+    ups_unread,
     kept_on,
     adoptable,
     never_used,
     powered_on_by_owner,
+    recovering,
     claim_failed_while_running,
     mass_failure,
     return_grace,

@@ -21,6 +21,7 @@ from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open_ended
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.claim.transitions import demands_power_off
+from homelab_autoscaler.lifecycle.shed_claims import restore_request
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -45,13 +46,15 @@ def find_manual_request(snapshot: SlotSnapshot, operator: OperatorState) -> Node
 def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> ClaimRequest | None:
     """Return the claim that follows the owning claim, or None if the machine is to be shut down when that claim ends.
 
-    A manual request comes first, then the schedule, then `Dependencies.successor_lookups`. The `claim` command and
-    Cluster Autoscaler create their own successors.
+    A shed claim comes first, then a manual request, the schedule and `Dependencies.successor_lookups`. The `claim`
+    command and Cluster Autoscaler create their own successors.
     """
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
     is_withheld = slot.deleting or names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations
-    if is_withheld or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
+    if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
         return None
+    if (restored := restore_request(snapshot, operator)) is not None:
+        return restored
     if _must_power_off(snapshot, has_manual_request=manual is not None):
         return None
     if manual is not None:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import Job
-    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_api.v2alpha1 import Group, NodeClaim
     from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.lock import LockHeldError
@@ -81,6 +81,10 @@ class RunningOperatorState(OperatorState):
     def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim | None, /) -> str:
         """Evaluate the snapshot's schedules."""
         return self._deps.schedules.objection_to(snapshot, claim)
+
+    def has_checked_ups(self, group: Group, /) -> bool:
+        """Look up what the UPS controller has done."""
+        return (group.namespace, group.name) in self._deps.checked_ups
 
     def other_controller(self, now: datetime, /) -> str | None:
         """Read that controller's Lease."""

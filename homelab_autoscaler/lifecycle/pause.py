@@ -3,6 +3,7 @@
 | Cause | The pause ends |
 |---|---|
 | A freeze or a dry run | with the freeze or dry run |
+| A power cut, unless the power-on command was sent | with the power cut |
 | A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_WAIT` |
 | The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |
 
@@ -159,6 +160,8 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     wait = _current_wait(snapshot, claim, window)
     # The end of each cause that applies now. None is an unknown end.
     ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
+    if snapshot.power_cut is not None and claim.is_starting_up and claim.status.power_requested_at is None:
+        ends.append(None)
     if wait is not None and found_machine_running(snapshot):
         ends.append(wait.reboot_until)
     elif wait is not None and (cordon_end := cordon_pause_end(snapshot)) is not None:

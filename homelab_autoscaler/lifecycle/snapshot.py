@@ -40,6 +40,7 @@ from homelab_autoscaler.phase import (
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import (
     is_created_before_return_grace_end,
@@ -151,6 +152,16 @@ class SlotSnapshot:
     def freeze(self) -> ActiveFreeze | None:
         """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
         return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
+
+    @cached_property
+    def power_cut(self) -> PowerCut | None:
+        """The power cut that forbids powering the machine on, or None."""
+        return find_power_cut(self.group)
+
+    @property
+    def is_shed(self) -> bool:
+        """Whether the pool was shed and has not resumed, so that no claim can be created."""
+        return self.power_cut is not None and self.power_cut.forbids_claims
 
     def must_postpone_release(self, claim: NodeClaim) -> bool:
         """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""

@@ -60,7 +60,7 @@ class Scaler:
         self._pool = pool
         self._clock = clock
         self._settings = settings
-        self._factory = ClaimFactory(client, clock, settings)
+        self._factory = ClaimFactory(client, clock, settings, pool.cached_group)
         # A lock exists only while a call uses it.
         self._locks: WeakValueDictionary[str, threading.Lock] = WeakValueDictionary()
         self._locks_guard = threading.Lock()

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import UpsState
 
 if TYPE_CHECKING:
-    from datetime import datetime, timedelta
+    from datetime import timedelta
 
-    from homelab_api.v2alpha1 import Group
+    from homelab_api.v2alpha1 import Group, Node
 
 _MESSAGES: Final = {
     UpsState.ON_BATTERY: "the UPS of pool {pool} is on battery, so no machine is powered on",
-    UpsState.SHEDDING: "the UPS of pool {pool} is running out of power, so its machines stay off until power is back",
+    UpsState.SHEDDING: "the UPS of pool {pool} is running out of power, so its machines are powered off until mains power is back",
     UpsState.RECOVERING: "pool {pool} is recovering from a power cut, so no machine is powered on yet",
 }
 
@@ -30,13 +30,11 @@ class PowerCut:
     Attributes:
         state: OnBattery, Shedding or Recovering.
         message: The explanation for users.
-        since: When the state began.
         drain_timeout: The pool's `ups.drainTimeout`.
     """
 
     state: UpsState
     message: str
-    since: datetime | None
     drain_timeout: timedelta
 
     @property
@@ -52,4 +50,15 @@ def find_power_cut(group: Group | None) -> PowerCut | None:
     if status.state not in _MESSAGES:
         return None
     message = _MESSAGES[status.state].format(pool=group.name)
-    return PowerCut(status.state, message, status.since, group.spec.ups.drain_timeout)
+    return PowerCut(status.state, message, group.spec.ups.drain_timeout)
+
+
+def claim_refusal(slot: Node, group: Group | None) -> str:
+    """Return the error for a new claim while the slot's pool is shed, or "" if claims are allowed."""
+    cut = find_power_cut(group)
+    if cut is None or not cut.forbids_claims:
+        return ""
+    return (
+        f'slot "{slot.name}" cannot be claimed: {cut.message}. Try again when the pool has resumed. Run '
+        f"`homelab-autoscaler explain {slot.name}` for details"
+    )

@@ -11,13 +11,14 @@ from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
+from homelab_autoscaler.slot.power_cut import claim_refusal
 from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from datetime import datetime
 
-    from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
 
 NO_DEADLINE_WARNING = (
@@ -38,6 +39,7 @@ class ClaimValidator:
         claims_of_slot: Returns the claims of a slot, given its namespace and name.
         closed_schedule_of_slot: Returns a `ClosedSchedule` if a slot's schedule forbids claims now, otherwise None.
         now: Returns the API server's time.
+        get_group: Returns a Group by namespace and name, or None.
     """
 
     def __init__(
@@ -46,7 +48,9 @@ class ClaimValidator:
         claims_of_slot: Callable[[str, str], Iterable[NodeClaim]],
         closed_schedule_of_slot: Callable[[str, str], ClosedSchedule | None],
         now: Callable[[], datetime],
+        get_group: Callable[[str, str], Group | None] = lambda *_: None,
     ) -> None:
+        self._get_group = get_group
         self._get_slot = get_slot
         self._claims_of_slot = claims_of_slot
         self._closed_schedule_of_slot = closed_schedule_of_slot
@@ -88,6 +92,8 @@ class ClaimValidator:
             return
         if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
+        if slot.group and (refusal := claim_refusal(slot, self._get_group(slot.namespace, slot.group))):
+            yield FieldCause("spec.slotRef", f"Forbidden: {refusal}", "FieldValueForbidden")
         for other in self._claims_of_slot(claim.namespace, claim.slot_name):
             if other.active and other.name != claim.name and not can_hand_over_to_user(other):
                 yield FieldCause(

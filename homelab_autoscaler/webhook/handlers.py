@@ -83,7 +83,7 @@ def build_handlers(
 
         return {
             PATH_CLAIMS: ClaimValidator(
-                reader.get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager.clock.now
+                reader.get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager.clock.now, reader.get_group
             ),
             # `is_reclaimed` is only needed when a slot's node name changes, which is rare enough for an uncached read.
             PATH_SLOTS: SlotValidator(

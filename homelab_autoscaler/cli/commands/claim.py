@@ -267,7 +267,7 @@ def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
 
 def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal | None:
     """Release the claim or the slot's active claim, end the slot's manual request, and print the confirmation."""
-    had_request = _end_manual_request(cluster.client, target)
+    had_request = _end_manual_request(cluster.client, target) | _forget_shed_claim(cluster.client, target)
     if isinstance(target, Node):
         claims = list_claims_for_slots(cluster.client, target.namespace, {target.name})
         active = [candidate for candidate in claims if candidate.active]
@@ -311,6 +311,20 @@ def _end_manual_request(client: Client, target: NodeClaim | Node) -> bool:
     except NotFoundError:
         return False
     typer.echo(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
+    return True
+
+
+def _forget_shed_claim(client: Client, target: NodeClaim | Node) -> bool:
+    """Remove the record from which a claim would be restored after a power cut. Return whether the slot had one."""
+    try:
+        slot = client.get(Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
+        if names.ANNOTATION_SHED_CLAIM not in slot.metadata.annotations:
+            return False
+        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SHED_CLAIM: None}}})
+        client.patch(Node, slot.name, slot.namespace, patch)
+    except NotFoundError:
+        return False
+    typer.echo(f"the claim of {slot.name} will not be restored after the power cut")
     return True
 
 

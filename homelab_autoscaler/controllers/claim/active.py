@@ -35,12 +35,14 @@ from homelab_autoscaler.controllers.claim.cleanup import (
 )
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_manual_request
+from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
+from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.pause import ClaimPause, found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -65,7 +67,7 @@ _DEADLINE_PAUSED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
     "TimersPaused",
-    "A freeze or dry run without an end time has paused the claim. It gets its remaining time back afterwards.",
+    "A freeze, dry run or power cut has paused the claim. It gets its remaining time back afterwards.",
 )
 _DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
 _DEADLINE_NOT_NEEDED: Final = new_condition(
@@ -91,11 +93,14 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     if claim.status.attempt == 0:  # Not assigned yet. The first attempt is 1.
         # A successor's number follows from how its predecessor ends. A manual request is recorded before its claim
         # can start the machine or fail.
-        if (claim.is_successor and snapshot.extra_claims) or record_manual_request(deps, snapshot).stop:
+        if (claim.is_successor and snapshot.extra_claims) or record_requests(deps, snapshot).stop:
             return deps.after_requeue_delay(snapshot.now)
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
+    if claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps)) is not None:
+        _shed(deps, snapshot, claim)
+        return deps.after_requeue_delay(snapshot.now)
     claim = _record_pause(deps, snapshot, claim)
     if is_expired(claim, snapshot.now) and not snapshot.must_postpone_release(claim):
         _expire(deps, snapshot, claim)
@@ -167,6 +172,22 @@ def _expire(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeCla
         complete_expired(deps, claim)
     elif not hand_over(deps, snapshot):
         deps.claim_factory.expire(claim)
+
+
+def _shed(deps: ControllerDependencies, cached: SlotSnapshot, claim: NodeClaim) -> None:
+    """End a claim because of the UPS. As in `_expire`, a claim whose startup has not begun is completed.
+
+    The claim is recorded on the slot first. After a crash in between, it is still active and is shed again.
+    """
+    snapshot = deps.uncached_snapshots.read(*cached.key)
+    current = claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps)) if snapshot else None
+    if snapshot is None or current is None or current.uid != claim.uid or record_requests(deps, snapshot).stop:
+        return
+    if not current.committed and current.phase is ClaimPhase.PENDING:
+        message = "the pool was shed because of a power cut, before the boot started"
+        deps.claim_status.transition(current, ClaimPhase.COMPLETED, Reason.UPS_SHED, message)
+    else:
+        deps.claim_factory.release(current, Reason.UPS_SHED)
 
 
 def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:

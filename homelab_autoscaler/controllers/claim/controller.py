@@ -19,10 +19,10 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.controllers.claim.active import limit_requeue_to_expiry, pause_in_dry_run, reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
+from homelab_autoscaler.controllers.mappers import freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.slot.takeover import replace_finalizer
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, MergePatch, NotFoundError, Result
-from homelab_autoscaler.runtime.controller.predicate import annotations_changed
 from homelab_autoscaler.slot.takeover import is_inherited_claim
 
 if TYPE_CHECKING:
@@ -87,8 +87,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(CoreNode, mappers.claims_of_node, in_informer_thread=True)
         .watches(Job, mappers.claims_of_job, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, in_informer_thread=True)
-        # A freeze is an annotation on the Group.
-        .watches(Group, mappers.claims_of_group, predicate=annotations_changed, namespace=namespace)
+        .watches(Group, mappers.claims_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(ClaimReconciler(deps), "claim", denial_key))
     )

@@ -49,7 +49,7 @@ Step: TypeAlias = "Callable[[ControllerDependencies, SlotSnapshot], StepResult]"
 
 REPAIR_STEPS: Final[tuple[Step, ...]] = (
     pending_shutdown.sync,
-    next_claim.record_manual_request,
+    next_claim.record_requests,
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
     power_on.record_power_on,
@@ -85,7 +85,7 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     cleanup.clear_stale_lock,
     cleanup.record_machine_identity,
     cleanup.clean_up_powered_off,
-    next_claim.renew_manual_request,
+    next_claim.renew_request,
     cleanup.probe_power_device,
 )
 """These run in order until a result has `stop` set."""

@@ -34,6 +34,7 @@ from homelab_autoscaler.schedule.backend.slot import find_claim_blocker, plan_re
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import is_requested_by
+from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -147,6 +148,8 @@ class _Prediction:
             self._put(_with_status(claim, phase=ClaimPhase.FAILED, reason=failure.reason, finished_at=snapshot.now))
         elif claim.is_starting_up and (job := snapshot.unrecorded_startup_job) is not None:
             self._follow_failed_startup(claim, job)
+        elif (shed := claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps))) and shed.uid == claim.uid:
+            self._release(claim, Reason.UPS_SHED, "the pool is shed because of a power cut")
         elif is_expired(claim, snapshot.now):
             self._release(claim, Reason.EXPIRED, "it has expired")
         elif claim.wants_machine and (objection := deps.schedules.objection_to(snapshot, claim)):

@@ -1,4 +1,4 @@
-"""Records a slot's manual request and creates successor claims. `lifecycle/handover.py` makes the decisions.
+"""Records a slot's manual request and shed claim, and creates successors. `lifecycle/handover.py` decides on them.
 
 Each write is decided again on an uncached read, because a stale cache could undo a user's delete.
 """
@@ -15,11 +15,11 @@ from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.names import is_next_name_free
-from homelab_autoscaler.claim.sources import MANUAL
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import conditions, handover
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.ups.shedding import wanted_record
 
 if TYPE_CHECKING:
     from homelab_autoscaler.claim.create import ClaimRequest
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 
-def record_manual_request(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
-    """Set, move or remove the slot's `manual-request` annotation. An invalid value is removed too."""
+def record_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
+    """Update the slot's `manual-request` and `shed-claim` annotations. An invalid value is removed."""
     snapshot = deps.uncached_snapshots.read(*cached.key) if _annotation_changes(deps, cached) else None
     if snapshot is None:
         return CONTINUE
@@ -40,16 +40,22 @@ def record_manual_request(deps: ControllerDependencies, cached: SlotSnapshot) ->
 
 
 def _annotation_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:
-    claim = handover.find_manual_request(snapshot, RunningOperatorState(deps))
-    key, value = names.ANNOTATION_MANUAL_REQUEST, claim.uid if claim else None
-    return {} if snapshot.slot.metadata.annotations.get(key) == value else {key: value}
+    operator = RunningOperatorState(deps)
+    claim, shed = handover.find_manual_request(snapshot, operator), wanted_record(snapshot, deps.settings, operator)
+    wanted = {
+        names.ANNOTATION_MANUAL_REQUEST: claim.uid if claim else None,
+        names.ANNOTATION_SHED_CLAIM: shed.serialize() if shed else None,
+    }
+    return {key: value for key, value in wanted.items() if snapshot.slot.metadata.annotations.get(key) != value}
 
 
-def renew_manual_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Claim a machine that is off again for its manual request, or report the backoff."""
+def renew_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Claim a machine that is off again for its manual request or shed claim, or report the backoff."""
     request = handover.find_successor_request(snapshot, RunningOperatorState(deps))
-    if request is None or request.source is not MANUAL or any(claim.active for claim in snapshot.claims):
+    if request is None or any(claim.active for claim in snapshot.claims):
         return CONTINUE
+    if not request.source.restored_after_power_cut:
+        return CONTINUE  # The source has a controller that creates its claims.
     if hand_over(deps, snapshot):
         return stop_and_requeue(deps, snapshot)
     due_at = handover.successor_due_at(snapshot, deps.settings)

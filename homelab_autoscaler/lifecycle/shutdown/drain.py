@@ -28,6 +28,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     effective_drain_spec,
     forces_on_timeout,
     pods_to_wait_for,
+    shed_drain_timeout,
     skips_waits,
 )
 from homelab_autoscaler.runtime import ApiError
@@ -223,7 +224,8 @@ class ShutdownDrainer:
             return None
         if started_at is None or started_at > snapshot.now:
             started_at = snapshot.now.replace(microsecond=0)
-        deadline = started_at + timedelta(seconds=self._settings.detach_wait)
+        limit = timedelta(seconds=self._settings.detach_wait)
+        deadline = started_at + min(limit, shed_drain_timeout(snapshot) or limit)
         details = f"node {node.name} is drained but still has volumes attached: {_summarize(attached)}"
         if snapshot.now >= deadline:
             message = f"{details}. Powering off the machine anyway"

@@ -10,7 +10,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason
+from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason, UpsState
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
 from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
@@ -64,6 +64,8 @@ def effective_drain_spec(snapshot: SlotSnapshot) -> Drain:
     """Return the pool's drain settings, changed by the claim's timeout and by the cases that always force."""
     if _is_emergency(snapshot) or is_force_requested(snapshot):
         return Drain(timeout=timedelta(), on_timeout=OnDrainTimeout.FORCE)
+    if (timeout := shed_drain_timeout(snapshot)) is not None:
+        return Drain(timeout=timeout, on_timeout=OnDrainTimeout.FORCE)
     pool = _pool_drain_spec(snapshot)
     timeout = claim_drain_timeout(snapshot)
     return Drain(
@@ -93,7 +95,7 @@ def pods_to_wait_for(snapshot: SlotSnapshot, pods: Sequence[Pod]) -> list[Pod]:
 
 def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:
     """Return whether the drain is forced at its timeout. `pods` are the remaining pods, or None if they are unknown."""
-    if _is_emergency(snapshot) or is_force_requested(snapshot):
+    if _is_emergency(snapshot) or is_force_requested(snapshot) or shed_drain_timeout(snapshot) is not None:
         return True
     if _pool_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE:
         return True
@@ -106,8 +108,17 @@ def skips_waits(snapshot: SlotSnapshot) -> bool:
     """Return whether the power-off waits neither for deleted pods to exit nor for volumes to detach."""
     if not snapshot.needs_drain or _is_emergency(snapshot):
         return True
+    if (timeout := shed_drain_timeout(snapshot)) is not None:
+        return timeout == timedelta()
     pool, timeout = _pool_drain_spec(snapshot), claim_drain_timeout(snapshot)
     return pool.on_timeout is OnDrainTimeout.FORCE and (pool.timeout if timeout is None else timeout) == timedelta()
+
+
+def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
+    """Return the pool's `ups.drainTimeout` while it is shedding, unless the machine is drained for its owner."""
+    cut = snapshot.power_cut
+    is_shedding = cut is not None and cut.state is UpsState.SHEDDING and not snapshot.is_recorded_as_owners
+    return cut.drain_timeout if cut and is_shedding else None
 
 
 def _pool_drain_spec(snapshot: SlotSnapshot) -> Drain:

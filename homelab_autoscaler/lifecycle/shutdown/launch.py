@@ -296,7 +296,8 @@ def _requester_uid(ctx: TransitionContext) -> str:
 
 def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
     """Return the slot's shutdown record with a new shutdown started for this Job."""
-    window = timedelta(seconds=ctx.deps.settings.flapping_window)
+    # Repeated power cuts are not flapping, so shedding restarts the count.
+    window = timedelta(seconds=0 if ctx.snapshot.is_shed else ctx.deps.settings.flapping_window)
     return ctx.snapshot.shutdown_record.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
 
 

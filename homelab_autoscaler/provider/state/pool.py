@@ -135,6 +135,11 @@ class PoolState:
         namespace, _, name = group_id.partition("/")
         return ObjectKey(namespace, name)
 
+    def cached_group(self, name: str, namespace: str) -> Group | None:
+        """Return a Group from the index, or None."""
+        with self.index.lock:
+            return self.index.groups.objects.get(ObjectKey(namespace, name))
+
     def views(self) -> list[GroupView]:
         """Return the views of all offered groups, sorted. One that is being deleted counts while it has instances."""
         with self.index.lock:

@@ -94,7 +94,7 @@ class SlotBackend:
     ) -> None:
         self._deps = deps
         self._schedules = deps.cache.lister(ScheduledMachine)
-        self._factory = ClaimFactory(deps.client, deps.clock, deps.settings)
+        self._factory = ClaimFactory(deps.client, deps.clock, deps.settings, deps.groups.get)
         self._stagger = StartupStagger(deps.settings.start_spread)
         self._validate_slot = validate_slot
 

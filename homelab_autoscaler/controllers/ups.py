@@ -1,0 +1,97 @@
+"""The UPS controller: stores the state of each pool's UPS in the Group's status.
+
+The claim and slot controllers act on that status. See docs/design/ups.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import merge_conditions, without_conditions
+from homelab_api.v2alpha1 import Group, UpsStatus
+from homelab_autoscaler.controllers.api_denials import group_denial_key
+from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
+from homelab_autoscaler.runtime.controller.predicate import objects
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.ups.reading import ReadFailure
+from homelab_autoscaler.ups.report import CONDITION_TYPES, ups_conditions, ups_events
+from homelab_autoscaler.ups.state import next_status, resumes_at, sheds_at
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+
+_NO_READER: Final = ReadFailure("NotAllowed", "this installation reads no UPS. Set the Helm value ups.servers")
+
+
+class UpsReconciler:
+    """Reconciles Groups that have or had `spec.ups`."""
+
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
+
+    def reconcile(self, request: Request) -> Result:
+        """Apply the latest reading to the Group's status."""
+        deps, reader = self._deps, self._deps.options.ups_reader
+        group = deps.groups.get(request.name, request.namespace)
+        if group is None or group.spec.ups is None:
+            if reader is not None:
+                reader.forget(request.namespace, request.name)
+            deps.checked_ups.discard((request.namespace, request.name))
+            # A spec that cannot be parsed may still have a UPS.
+            if group is not None and not group.spec.unsupported_reason:
+                conditions = without_conditions(group.status.conditions, *CONDITION_TYPES)
+                self._write(group, _with_status(group, ups=None, conditions=conditions))
+            return Result()
+        result = _NO_READER if reader is None else reader.latest(group)
+        if result is None:
+            return Result(requeue_after=deps.settings.retry_interval)
+        now = deps.clock.now()
+        status = next_status(group, result, now)
+        updated = _with_status(group, ups=status)
+        changes = ups_conditions(updated, result, find_active_freeze(group, now, dry_run=deps.options.dry_run))
+        updated = _with_status(updated, conditions=merge_conditions(group.status.conditions, changes, now))
+        try:
+            self._write(group, updated)
+        except ApiError as error:
+            if is_persistent_error(error):  # The pool must not wait for a write that will not succeed.
+                deps.checked_ups.add((group.namespace, group.name))
+            raise
+        if updated.status == group.status:  # After a write, the guards wait until the cache shows it.
+            deps.checked_ups.add((group.namespace, group.name))
+        due_at = sheds_at(group.spec.ups, status) or resumes_at(group.spec.ups, status)
+        delay = deps.settings.idle_resync
+        return Result(requeue_after=min(delay, (due_at - now).total_seconds()) if due_at and due_at > now else delay)
+
+    def _write(self, group: Group, updated: Group) -> None:
+        if updated.status == group.status:
+            return
+        ups = updated.status.ups
+        # A merge patch removes only the fields that it sets to null.
+        unset = dict.fromkeys(UpsStatus().model_dump(by_alias=True))
+        status = {
+            "ups": unset | ups.to_json() if ups else None,
+            "conditions": [entry.to_json() for entry in updated.status.conditions],
+        }
+        self._deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
+        for event in ups_events(group, updated):
+            self._deps.recorder.event(group, event.type, event.reason, event.message)
+
+
+def _with_status(group: Group, **fields: object) -> Group:
+    return group.model_copy(update={"status": group.status.model_copy(update=fields)})
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the UPS controller."""
+    has_ups = objects(lambda group: group.spec.ups is not None or group.status.ups is not None)
+    reconciler = deps.with_denial_reporting(
+        UpsReconciler(deps), "ups", lambda request: group_denial_key(request.namespace, request.name)
+    )
+    controller = (
+        ControllerBuilder(manager, "ups")
+        .for_(Group, predicate=has_ups, namespace=deps.options.namespace)
+        .complete(reconciler)
+    )
+    if deps.options.ups_reader is not None:
+        deps.options.ups_reader.subscribe(lambda namespace, name: controller.enqueue(Request(namespace, name)))

@@ -1,0 +1,54 @@
+"""Converts between a claim, its record on the slot, and the claim that restores it. See docs/design/ups.md."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.sources import SOURCES, source_of
+from homelab_autoscaler.claim.transitions import demands_power_off
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import has_emergency_measure
+from homelab_autoscaler.slot.shed_record import ShedRecord
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.guard_types import OperatorState
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+
+def record_for(claim: NodeClaim) -> ShedRecord | None:
+    """Return the record to store before the claim is shed, or None if its source asks again by itself."""
+    if not source_of(claim).restored_after_power_cut:
+        return None
+    spec, outside_window = claim.spec, claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
+    return ShedRecord(claim.uid, spec.request.call, spec.expires_at, spec.requested_by, outside_window)
+
+
+def valid_record(snapshot: SlotSnapshot, operator: OperatorState) -> ShedRecord | None:
+    """Return the slot's record, unless its claim would have ended by now or needs no restoring."""
+    record, claim = ShedRecord.read(snapshot.slot), snapshot.owning_claim
+    if record is None or not SOURCES[record.call].restored_after_power_cut:
+        return None
+    if record.expires_at is not None and snapshot.now >= record.expires_at:
+        return None
+    if snapshot.is_reclaimed or has_emergency_measure(snapshot):
+        return None
+    if claim is not None and (claim.wants_machine or demands_power_off(claim)):
+        return None
+    obeys_window = snapshot.power_cut is None and not record.outside_window
+    return None if obeys_window and operator.schedule_objection(snapshot, None) else record
+
+
+def restore_request(snapshot: SlotSnapshot, operator: OperatorState) -> ClaimRequest | None:
+    """Return the claim that replaces the slot's shed claim, or None."""
+    record = valid_record(snapshot, operator)
+    if record is None:
+        return None
+    return ClaimRequest(
+        SOURCES[record.call],
+        snapshot.group.spec.max_node_provision_time if snapshot.group else None,
+        expires_at=record.expires_at,
+        requested_by=record.requested_by,
+        annotations={ANNOTATION_OUTSIDE_WINDOW: "true"} if record.outside_window else None,
+    )

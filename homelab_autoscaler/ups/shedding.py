@@ -1,0 +1,52 @@
+"""Decides which claims are shed, and what the slot records about them. See docs/design/ups.md."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import ClaimPhase, UpsState
+from homelab_autoscaler.lifecycle import guards
+from homelab_autoscaler.lifecycle.guard_types import GuardInput
+from homelab_autoscaler.lifecycle.shed_claims import record_for, valid_record
+from homelab_autoscaler.lifecycle.ups_guards import ups_unread
+from homelab_autoscaler.phase import Operation
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.guard_types import OperatorState
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.shed_record import ShedRecord
+
+_KEEP_CLAIM_GUARDS: Final = (
+    guards.reclaimed,
+    guards.invalid_slot,
+    guards.previous_controller,
+    guards.frozen,
+    ups_unread,
+    guards.powered_on_by_owner,
+    guards.wrong_machine,
+    guards.shared_device,
+    guards.protected_node,
+)
+"""A machine that one of these guards keeps on also keeps its claim."""
+
+
+def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> NodeClaim | None:
+    """Return the slot's claim if it is to be released now because of the UPS.
+
+    While a pool recovers, that is a claim whose machine lost power before the operator could shed it.
+    """
+    cut, claim = snapshot.power_cut, snapshot.owning_claim
+    if cut is None or not snapshot.is_shed or claim is None or not claim.wants_machine:
+        return None
+    if cut.state is UpsState.RECOVERING and not (claim.phase is ClaimPhase.READY and snapshot.heartbeat_lost):
+        return None
+    inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, operator, claim.uid)
+    return None if any(guard(inputs) for guard in _KEEP_CLAIM_GUARDS) else claim
+
+
+def wanted_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedRecord | None:
+    """Return the record that the slot should have now."""
+    claim = claim_to_shed(snapshot, settings, operator)
+    return record_for(claim) if claim is not None else valid_record(snapshot, operator)
