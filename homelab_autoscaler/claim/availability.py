@@ -95,11 +95,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.DELETING, "it is being deleted")
     if inputs.reclaimed:
         yield Obstacle(ObstacleKind.RECLAIMED, "it is reclaimed by its owner")
-    # Until the pool is shed, a running machine can still be handed over.
-    if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or observed_power(inputs.node) is PowerState.OFF):
-        yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
-    elif ShedRecord.read(slot) is not None:
-        yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
+    yield from _power_cut_obstacles(inputs)
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )
@@ -120,6 +116,14 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if is_exhausted(slot.status.last_claim, now, settings):
         yield Obstacle(ObstacleKind.EXHAUSTED, "too many of its boots failed in a row")
     yield from _power_obstacles(inputs)
+
+
+def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
+    # Until the pool is shed, a running machine can still be handed over.
+    if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or observed_power(inputs.node) is PowerState.OFF):
+        yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
+    elif ShedRecord.read(inputs.slot) is not None:
+        yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
 
 
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:

@@ -136,6 +136,7 @@ class ClaimRequest:
         handover_from: None for an ordinary claim. For a successor, the UID of the active claim that it replaces,
             or "" if there is none.
         delta: How many machines Cluster Autoscaler requests in the same call.
+        requested_by: Replaces the source's `requested_by`.
     """
 
     source: ClaimSource
@@ -145,6 +146,7 @@ class ClaimRequest:
     annotations: Mapping[str, str] | None = None
     handover_from: str | None = None
     delta: int | None = None
+    requested_by: str | None = None
 
     def succeeding(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
         """Return this request as a handover, if one of the slot's claims allows that."""
@@ -181,7 +183,7 @@ class ClaimFactory:
         spec = NodeClaimSpec(
             slot_ref=ClaimSlotRef(name=slot.name),
             request=NodeClaimRequest(call=request.source.call, group=slot.group, delta=request.delta),
-            requested_by=request.source.requested_by,
+            requested_by=request.requested_by or request.source.requested_by,
             requested_at=now,
             deadline_at=None if request.source.never_powers_on else now + timedelta(seconds=boot_window),
             max_node_provision_time=request.max_node_provision_time,
@@ -243,9 +245,8 @@ class ClaimFactory:
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            raise self._name_conflict_error(
-                slot, self._get(NodeClaim, _name_for(slot, request), slot.namespace)
-            ) from None
+            holder = self._get(NodeClaim, _name_for(slot, request), slot.namespace)
+            raise self._name_conflict_error(slot, holder) from None
 
     def verify(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
         """Check new claims for other active claims on the same slots, and delete the newer of each pair.
@@ -424,9 +425,7 @@ class ClaimFactory:
             except AlreadyExistsError:
                 if failure is None:  # This is the first try, so the existing claim is not ours.
                     raise
-                existing = self._get(
-                    NodeClaim, claim.name, claim.namespace
-                )  # An earlier try may have been stored late.
+                existing = self._get(NodeClaim, claim.name, claim.namespace)  # An earlier try may be stored late.
                 if existing is None or not _has_same_request_id(existing, claim):
                     raise
             if existing is not None:

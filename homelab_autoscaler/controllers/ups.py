@@ -14,14 +14,14 @@ from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.freeze import find_active_freeze
-from homelab_autoscaler.ups.reading import ReadFailure
+from homelab_autoscaler.ups.reading import FailureReason, ReadFailure
 from homelab_autoscaler.ups.report import CONDITION_TYPES, ups_conditions, ups_events
 from homelab_autoscaler.ups.state import next_status, resumes_at, sheds_at
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
 
-_NO_READER: Final = ReadFailure("NotAllowed", "this installation reads no UPS. Set the Helm value ups.servers")
+_NO_READER: Final = ReadFailure(FailureReason.NOT_ALLOWED, "no NUT server is allowed. Set the Helm value ups.servers")
 
 
 class UpsReconciler:

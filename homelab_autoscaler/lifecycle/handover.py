@@ -54,7 +54,8 @@ def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> C
     if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
         return None
     if (restored := restore_request(snapshot, operator)) is not None:
-        return restored
+        # Only the drain of a running machine is aborted by a handover. Any other shutdown has to end first.
+        return restored if snapshot.is_kubelet_running or not snapshot.shutdown_record.in_progress else None
     if _must_power_off(snapshot, has_manual_request=manual is not None):
         return None
     if manual is not None:

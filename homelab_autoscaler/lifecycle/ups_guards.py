@@ -34,4 +34,5 @@ def recovering(inputs: GuardInput) -> Blocked | None:
         return None
     if (claim and demands_power_off(claim)) or has_emergency_measure(snapshot) or is_force_requested(snapshot):
         return None
-    return Blocked(POWER_CUT, "mains power is back, so the machine is not powered off before its pool resumes")
+    message = "mains power is back, so the machine is not powered off before its pool resumes"
+    return Blocked(POWER_CUT, message, effect=Effect.CANCEL)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 _MESSAGES: Final = {
     UpsState.ON_BATTERY: "the UPS of pool {pool} is on battery, so no machine is powered on",
-    UpsState.SHEDDING: "the UPS of pool {pool} is running out of power, so its machines are powered off until mains power is back",
+    UpsState.SHEDDING: "pool {pool} is shed because of its UPS, so its machines stay off until mains power is back",
     UpsState.RECOVERING: "pool {pool} is recovering from a power cut, so no machine is powered on yet",
 }
 

@@ -8,7 +8,6 @@ from homelab_api.v2alpha1 import ClaimPhase, UpsState
 from homelab_autoscaler.lifecycle import guards
 from homelab_autoscaler.lifecycle.guard_types import GuardInput
 from homelab_autoscaler.lifecycle.shed_claims import record_for, valid_record
-from homelab_autoscaler.lifecycle.ups_guards import ups_unread
 from homelab_autoscaler.phase import Operation
 
 if TYPE_CHECKING:
@@ -23,7 +22,6 @@ _KEEP_CLAIM_GUARDS: Final = (
     guards.invalid_slot,
     guards.previous_controller,
     guards.frozen,
-    ups_unread,
     guards.powered_on_by_owner,
     guards.wrong_machine,
     guards.shared_device,

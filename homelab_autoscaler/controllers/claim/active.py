@@ -98,14 +98,14 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
-    if claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps)) is not None:
-        _shed(deps, snapshot, claim)
-        return deps.after_requeue_delay(snapshot.now)
     claim = _record_pause(deps, snapshot, claim)
     if is_expired(claim, snapshot.now) and not snapshot.must_postpone_release(claim):
         _expire(deps, snapshot, claim)
-        return deps.after_requeue_delay(snapshot.now)
-    return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
+    elif claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps)) is not None:
+        _shed(deps, snapshot, claim)
+    else:
+        return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
+    return deps.after_requeue_delay(snapshot.now)
 
 
 def pause_in_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:

@@ -24,6 +24,7 @@ from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
 from harness.scenarios.takeover import TAKEOVER_SCENARIOS
+from harness.scenarios.ups import UPS_SCENARIOS
 from virtual.runner import VirtualRunner
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
@@ -111,6 +112,17 @@ def test_crash_during_power_driver_job_gives_same_result_as_clean_run(scenario, 
     runner = VirtualRunner()
     baseline = record_baseline(runner, scenario, times=1)
     assert failures(runner, scenario, baseline, candidate_plans(baseline, scenario, [fault]), concurrency=1) == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("UPS-9")
+@pytest.mark.parametrize("scenario", UPS_SCENARIOS, ids=str)
+@pytest.mark.matrix
+def test_fault_during_power_cut_gives_same_result_as_clean_run(scenario):
+    def choose(baseline):
+        return sample_two_crashes_and_one_error(generate_plans(baseline, Fault))
+
+    assert run_three_plans(scenario, choose) == []
 
 
 @pytest.mark.parametrize("scenario", [*SLEEP_SCENARIOS, *MANUAL_POWER_ON_SCENARIOS, *TAKEOVER_SCENARIOS], ids=str)

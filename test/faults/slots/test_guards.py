@@ -16,6 +16,7 @@ from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
+from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -440,7 +441,52 @@ def check_attempts_exhausted(cluster, operation):
     assert len(created_jobs(cluster, operation)) == 1, "only the Job that failed"
 
 
+def prepare_operation_with_ups(cluster, operation):
+    cluster.apply_group(ups=UPS_SPEC)
+    return prepare_operation(cluster, operation)
+
+
+def check_ups_unread(cluster, operation):
+    """No Job runs after a restart until the operator has tried to read the UPS. A failed attempt is enough."""
+    trigger = prepare_operation_with_ups(cluster, operation)
+    cluster.ups.report(None)
+    cluster.restart()
+    trigger()
+    cluster.run(10)
+    assert not created_jobs(cluster, operation)
+    cluster.ups.report(UNREACHABLE)
+    cluster.run(10)
+    assert unsuspended_jobs(cluster, operation)
+
+
+def check_power_cut(cluster, operation):
+    """A startup Job stays suspended if the UPS has just gone on battery."""
+
+    def go_on_battery():
+        cluster.ups.report(BATTERY)
+        cluster.client.patch_status(cluster.get(Group, "pool"), {"ups": {"state": "OnBattery"}})
+
+    expect_uncached_check_to_block(cluster, operation, prepare_operation_with_ups(cluster, operation), go_on_battery)
+    cluster.ups.report(MAINS)
+    cluster.until("up", lambda: cluster.power() == "up", within=60)
+
+
+def check_recovering(cluster, operation):
+    """A machine that boots when mains power returns is not powered off before its pool resumes."""
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.add_machine(**FAST)
+    for reading in (LOW_BATTERY, MAINS):
+        cluster.ups.report(reading)
+        cluster.run(2)
+    cluster.press_power_button()
+    cluster.run(20)
+    assert not created_jobs(cluster, operation)
+
+
 SCENARIOS = {
+    guards.ups_unread: check_ups_unread,
+    guards.power_cut: check_power_cut,
+    guards.recovering: check_recovering,
     guards.reclaimed: check_reclaimed,
     guards.invalid_slot: check_invalid_slot,
     guards.shared_device: check_shared_device,

@@ -46,6 +46,7 @@ from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeSpec
 from virtual.operator import WATCHED_KINDS, FakeLeadership, OperatorKilled, RecordedEvent, VirtualOperator
 from virtual.scripts import PowerScript, ScriptRuntime
+from virtual.ups import FakeUps
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -161,6 +162,7 @@ class VirtualCluster:
         room: The simulated machines and their BMC.
         plane: The API server and the Kubernetes controllers.
         reported: The Events that the operator has recorded.
+        ups: The UPS of every pool that has `spec.ups`.
         assembly: The controller options that the next `start` uses.
     """
 
@@ -184,8 +186,12 @@ class VirtualCluster:
         self._changed: asyncio.Event | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self.operator: VirtualOperator | None = None
+        self.ups = FakeUps()
         self.assembly = ControllerOptions(
-            namespace=NAMESPACE, jobs=JobOptions(driver_image=lambda: "manager"), allow_control_plane=True
+            namespace=NAMESPACE,
+            jobs=JobOptions(driver_image=lambda: "manager"),
+            allow_control_plane=True,
+            ups_reader=self.ups,
         )
         self.failure: BaseException | None = None
         self._interceptor: Callable[[str, str], tuple[int, bytes] | None] = lambda *_: None

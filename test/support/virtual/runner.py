@@ -147,6 +147,7 @@ class VirtualPool(PoolClient):
         self.namespace = NAMESPACE
         self.settings = cluster.settings
         self.targets: list[TargetRead] = []
+        self.ups = cluster.ups
         self._cluster = cluster
 
     def until(self, what: str, predicate: Callable[[], bool], limit: float = 7200) -> None:

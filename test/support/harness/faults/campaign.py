@@ -42,6 +42,7 @@ from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
 from harness.scenarios.takeover import TAKEOVER_SCENARIOS
+from harness.scenarios.ups import UPS_SCENARIOS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -57,6 +58,7 @@ ALL_SCENARIOS = (
     *SCHEDULE_SCENARIOS,
     *RECLAIM_SCENARIOS,
     *MANUAL_POWER_ON_SCENARIOS,
+    *UPS_SCENARIOS,
     *TAKEOVER_SCENARIOS,
     *CAPI_SCENARIOS,
 )

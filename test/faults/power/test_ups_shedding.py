@@ -1,0 +1,339 @@
+"""A power cut sheds a pool and restores it afterwards, in combination with the other features."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.dry_run import predict
+from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, NodeReclaim
+from homelab_autoscaler.claim.create import SlotUnavailableError
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.commands import claim as claim_commands
+from homelab_autoscaler.ups.reading import Reading
+from homelab_autoscaler.ups.state import resume_annotation
+
+pytestmark = pytest.mark.faults
+
+FAST = {"boot_seconds": 5, "stop_seconds": 1}
+WORKSTATION = {"killIfCommands": ["game"]}
+ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
+
+
+@pytest.fixture(autouse=True)
+def _pool_has_ups(cluster):
+    cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "2m"})
+    cluster.run(1)
+
+
+def report(cluster, result, seconds=1):
+    cluster.ups.report(result)
+    cluster.run(seconds)
+
+
+def group(cluster):
+    return cluster.get(Group, "pool")
+
+
+def boot(cluster, call=Call.MANUAL, name="m", slot=None, **request):
+    cluster.add_machine(name, slot=slot, **FAST)
+    return cluster.claim_and_wait_until_ready(name, call=call, **request)
+
+
+def shed(cluster):
+    report(cluster, LOW_BATTERY)
+    cluster.until("all is off", lambda: not any(claim.holds_machine for claim in cluster.claims()), within=400, step=5)
+
+
+def requesting(cluster):
+    return [claim for claim in cluster.claims() if claim.wants_machine]
+
+
+def wait_until_ready(cluster, count=1, within=200):
+    cluster.until("ready", lambda: [c.phase for c in requesting(cluster)] == ["ready"] * count, within=within, step=5)
+    return requesting(cluster)[0]
+
+
+def protect_pod(cluster):
+    cluster.create_pod("db")
+    cluster.run(3)
+    cluster.create_pdb("db", {"app": "db"})
+
+
+def has_record(cluster):
+    return names.ANNOTATION_SHED_CLAIM in cluster.slot().metadata.annotations
+
+
+def cut_power(cluster):
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+
+
+@pytest.mark.requirement("UPS-1", "UPS-3", "UPS-6")
+def test_power_cut_sheds_past_pdb_and_restores_manual_claim_with_its_expiry(cluster):
+    expires_at = (cluster.time.now() + timedelta(hours=3)).replace(microsecond=0)
+    claim = boot(cluster, expires_at=expires_at, requested_by="ada")
+    protect_pod(cluster)
+    report(cluster, BATTERY, 115)
+    assert cluster.refetch(claim).wants_machine
+    cluster.run(30)
+    assert [pod.deleting for pod in cluster.pods() if pod.name == "db"] == [False], "the drain timeout still runs"
+    cluster.until("off", lambda: cluster.power() == "off", within=30)
+    shed(cluster)
+    assert cluster.slot().status.last_claim.reason == "UpsShed"
+    report(cluster, MAINS, 115)
+    assert not requesting(cluster)
+    spec = wait_until_ready(cluster).spec
+    assert (spec.request.call, spec.expires_at, spec.requested_by) == (Call.MANUAL, expires_at, "ada")
+    assert cluster.commands() == ["on", "off", "on"]
+    assert not has_record(cluster)
+    assert cluster.reasons("pool") == ["UpsOnBattery", "UpsShedding", "UpsPowerRestored", "UpsResumed"]
+
+
+@pytest.mark.requirement("UPS-2")
+def test_pending_claim_waits_on_battery_beyond_its_deadline(cluster):
+    cluster.apply_group(ups={"shedAfter": "1h"})
+    cluster.add_machine(**FAST)
+    report(cluster, BATTERY)
+    claim = cluster.create_claim()
+    cluster.run(900)
+    assert cluster.commands() == []
+    assert cluster.condition(cluster.refetch(claim), "Waiting").reason == "PowerCut"
+    report(cluster, MAINS)
+    assert wait_until_ready(cluster).uid == claim.uid
+
+
+@pytest.mark.requirement("UPS-4")
+def test_shed_pool_accepts_no_claims_and_offers_autoscaler_nothing(cluster):
+    cluster.apply_group(minSize=1)
+    boot(cluster, Call.INCREASE_SIZE)
+    shed(cluster)
+    view = cluster.provider()[0].view("pool")
+    assert (view.min_size, view.max_size, view.instances) == (0, 0, [])
+    with pytest.raises(SlotUnavailableError, match="pool pool is shed"):
+        cluster.create_claim(call=Call.MANUAL)
+    report(cluster, MAINS, 100)
+    assert not cluster.increase_size()
+    cluster.run(30)
+    assert not requesting(cluster)
+    assert cluster.increase_size()
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("UPS-5")
+@pytest.mark.parametrize("is_started", [True, False])
+def test_shedding_does_not_skip_schedule_window(cluster, is_started):
+    cluster.add_machine(**FAST)
+    if not is_started:
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_LOCK: "other", names.ANNOTATION_LOCK_TIMEOUT: "100"})
+    cluster.apply_schedule(schedule=ALL_DAY)
+    cluster.run(40)
+    assert requesting(cluster)[0].phase == ("ready" if is_started else "pending")
+    shed(cluster)
+    report(cluster, MAINS)
+    assert wait_until_ready(cluster, within=400).spec.request.call is Call.SCHEDULE
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("UPS-3")
+def test_shedding_forces_drain_in_progress(cluster):
+    claim = boot(cluster)
+    protect_pod(cluster)
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    assert cluster.power() == "up"
+    report(cluster, LOW_BATTERY, 40)
+    assert cluster.power() == "off"
+
+
+@pytest.mark.requirement("UPS-3")
+@pytest.mark.matrix
+@pytest.mark.parametrize("cause", ["never used", "keepFor", "return grace"])
+def test_shedding_powers_off_machine_that_is_kept_on_without_claim(cluster, cause):
+    if cause == "return grace":
+        boot(cluster, slot=WORKSTATION)
+        reclaim(cluster)
+        cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    elif cause == "keepFor":
+        cluster.apply_group(manualPowerOn={"keepFor": "1h"})
+        cluster.add_machine(**FAST)
+        cluster.run(5)
+        cluster.press_power_button()
+    else:
+        cluster.add_machine(on=True, **FAST)
+    cluster.run(20)
+    assert cluster.power() == "up"
+    report(cluster, LOW_BATTERY, 20)
+    assert cluster.power() == "off"
+
+
+def reclaim(cluster):
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    cluster.run(20)
+
+
+@pytest.mark.requirement("UPS-7")
+@pytest.mark.matrix(short=2)
+@pytest.mark.parametrize("cause", ["reclaimed", "owner", "protected", "dry run"])
+def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
+    if cause == "owner":
+        cluster.add_machine(slot=WORKSTATION, **FAST)
+        cluster.run(5)
+        cluster.press_power_button()
+        cluster.run(30)
+        cluster.apply_schedule(schedule=ALL_DAY)
+        wait_until_ready(cluster, within=400)
+    else:
+        boot(cluster, slot=WORKSTATION)
+    if cause == "reclaimed":
+        reclaim(cluster)
+    elif cause != "owner":
+        cluster.assembly = replace(
+            cluster.assembly, **({"dry_run": True} if cause == "dry run" else {"own_node": "node-m"})
+        )
+        cluster.restart()
+    before = [claim.uid for claim in requesting(cluster)]
+    report(cluster, LOW_BATTERY, 90)
+    assert cluster.power() == "up"
+    assert [claim.uid for claim in requesting(cluster)] == before
+    assert not has_record(cluster)
+
+
+@pytest.mark.requirement("UPS-7")
+def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
+    claim = boot(cluster)
+    cluster.annotate(group(cluster), {names.ANNOTATION_FREEZE: format_time(cluster.time.now() + timedelta(seconds=70))})
+    report(cluster, LOW_BATTERY, 60)
+    assert cluster.refetch(claim).wants_machine
+    assert cluster.condition(group(cluster), "UpsBlocked").reason == "Frozen"
+    cluster.run(30)
+    assert cluster.power() == "off"
+    assert cluster.condition(group(cluster), "UpsBlocked") is None
+
+
+def test_dry_run_predicts_shedding(cluster):
+    boot(cluster)
+    cluster.kill_operator()
+    cluster.ups.report(LOW_BATTERY)
+    (prediction,) = predict(cluster)
+    assert "shed because of a power cut" in str(prediction)
+    assert "power off" in str(prediction)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("UPS-6")
+def test_adopted_claims_are_restored_with_boot_spacing(cluster):
+    cluster.apply_group(adoptRunningMachines=True, bootSpacing="1m")
+    for name in "mn":
+        cluster.add_machine(name, on=True, **FAST)
+    wait_until_ready(cluster, 2)
+    shed(cluster)
+    report(cluster, MAINS)
+    wait_until_ready(cluster, 2, within=400)
+    assert {claim.spec.request.call for claim in requesting(cluster)} == {Call.ADOPT}
+    first, second = sorted(claim.status.power_requested_at for claim in requesting(cluster))
+    assert second - first >= timedelta(minutes=1)
+    assert cluster.commands("m") == cluster.commands("n") == ["off", "on"]
+
+
+@pytest.mark.requirement("UPS-6")
+@pytest.mark.matrix
+@pytest.mark.parametrize("cause", ["unclaim", "kill switch", "expiry", "reclaim", "closed window", "forged source"])
+def test_shed_claim_is_not_restored(cluster, cause):
+    boot(
+        cluster, slot=WORKSTATION, expires_at=cluster.time.now() + timedelta(seconds=150 if cause == "expiry" else 9000)
+    )
+    shed(cluster)
+    assert has_record(cluster)
+    if cause == "unclaim":
+        claim_commands._release(Cluster(cluster.client, cluster.clock, NAMESPACE), cluster.slot(), force=False)
+    elif cause == "kill switch":
+        cluster.apply_schedule(schedule=ALL_DAY, mode="OnDemand", killSwitch=True)
+        cluster.run(5)
+        cluster.apply_schedule(killSwitch=False)
+    elif cause == "reclaim":
+        reclaim(cluster)
+    elif cause == "closed window":
+        cluster.apply_schedule(schedule={"windows": [{"from": "18:00", "to": "20:00"}]})
+    elif cause == "forged source":
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHED_CLAIM: '{"uid": "a", "call": "Schedule"}'})
+    report(cluster, MAINS, 160)
+    assert cluster.commands() == ["on", "off"]
+    assert not has_record(cluster)
+    assert not requesting(cluster)
+
+
+@pytest.mark.requirement("UPS-9")
+@pytest.mark.matrix(short=2)
+@pytest.mark.parametrize("bios", ["boots", "stays off"])
+@pytest.mark.parametrize("lost_power", ["after shedding", "during drain", "before release"])
+def test_machine_gets_no_needless_power_cycle_after_total_outage(cluster, lost_power, bios):
+    boot(cluster)
+    protect_pod(cluster)
+    if lost_power == "after shedding":
+        shed(cluster)
+    elif lost_power == "during drain":
+        report(cluster, LOW_BATTERY, 10)
+    else:
+        cluster.annotate(group(cluster), {names.ANNOTATION_FREEZE: "forever"})
+        report(cluster, LOW_BATTERY, 10)
+    cluster.kill_operator()
+    cluster.annotate(group(cluster), {names.ANNOTATION_FREEZE: None})
+    cut_power(cluster)
+    report(cluster, None, 1000)
+    if bios == "boots":
+        cluster.press_power_button()
+    cluster.run(20)
+    before = len(cluster.commands())
+    cluster.start()
+    cluster.run(10)
+    report(cluster, MAINS, 125)
+    assert wait_until_ready(cluster, within=100).spec.request.call is Call.MANUAL
+    assert cluster.commands()[before:] == ([] if bios == "boots" else ["on"])
+    assert cluster.node().spec.unschedulable is not True
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("UPS-5")
+def test_repeated_shedding_is_not_flapping_or_mass_failure(cluster):
+    for name in "mno":
+        boot(cluster, name=name)
+    for _ in range(cluster.settings.flapping_limit):
+        shed(cluster)
+        report(cluster, MAINS)
+        wait_until_ready(cluster, 3)
+    cluster.delete_claim(next(claim for claim in requesting(cluster) if claim.slot_name == "m"))
+    cluster.until("off", lambda: cluster.power() == "off", within=30)
+    assert not {"PowerFlapping", "MassFailure"} & set(cluster.reasons())
+
+
+@pytest.mark.requirement("UPS-8")
+@pytest.mark.matrix
+@pytest.mark.parametrize("ending", ["annotation", "spec removed"])
+def test_pool_last_seen_on_battery_is_shed_until_user_ends_it(cluster, ending):
+    boot(cluster)
+    report(cluster, BATTERY)
+    report(cluster, UNREACHABLE, 400)
+    assert cluster.power() == "off"
+    assert "ups resume pool" in cluster.condition(group(cluster), "UpsUnreachable").message
+    if ending == "annotation":
+        cluster.annotate(group(cluster), resume_annotation(group(cluster)))
+    else:
+        cluster.apply_group(ups=None)
+    wait_until_ready(cluster)
+    assert cluster.condition(group(cluster), "PowerCut") is None
+    assert (group(cluster).status.ups is None) == (ending == "spec removed")
+
+
+def test_steady_ups_and_restart_cause_no_writes(cluster):
+    report(cluster, UNREACHABLE)
+    report(cluster, MAINS)
+    assert group(cluster).status.ups.unreachable_since is None
+    version = group(cluster).metadata.resource_version
+    report(cluster, Reading(charge=98), 400)
+    cluster.restart()
+    cluster.run(5)
+    assert group(cluster).metadata.resource_version == version

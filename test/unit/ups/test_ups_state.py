@@ -1,0 +1,126 @@
+"""The state machine of a pool's UPS, and the record of a shed claim."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Call, Group, Node
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.ups.reading import Reading
+from homelab_autoscaler.ups.state import next_status, resume_annotation
+
+START = datetime(2026, 3, 4, 9, 0, tzinfo=UTC)
+
+
+def new_group(**ups):
+    spec = {**UPS_SPEC, "shedBelowCharge": 40, "resumeAboveCharge": 60, **ups}
+    return Group.from_json({"metadata": {"name": "pool"}, "spec": {"ups": spec}})
+
+
+def apply(group, seconds, result):
+    status = next_status(group, result, START + timedelta(seconds=seconds))
+    return group.model_copy(update={"status": group.status.model_copy(update={"ups": status})})
+
+
+def annotate(group, annotations):
+    return group.model_copy(update={"metadata": group.metadata.model_copy(update={"annotations": annotations})})
+
+
+SHED = (0, LOW_BATTERY, "Shedding")
+TIMELINES = {
+    "flicker restarts the countdown": [
+        (0, BATTERY, "OnBattery"),
+        (100, MAINS, "Mains"),
+        (110, BATTERY, "OnBattery"),
+        (229, BATTERY, "OnBattery"),
+        (230, BATTERY, "Shedding"),
+    ],
+    "charge threshold": [
+        (0, Reading(on_battery=True, charge=40), "OnBattery"),
+        (1, Reading(on_battery=True, charge=39), "Shedding"),
+        (2, BATTERY, "Shedding"),
+    ],
+    "low charge on mains": [(0, Reading(low_battery=True, charge=5), "Mains")],
+    "forced shutdown on mains": [(0, Reading(forced_shutdown=True, charge=100), "Shedding")],
+    "resume needs time": [SHED, (10, MAINS, "Recovering"), (309, MAINS, "Recovering"), (310, MAINS, "Mains")],
+    "resume needs charge": [
+        SHED,
+        (10, Reading(charge=20), "Recovering"),
+        (900, Reading(charge=59), "Recovering"),
+        (901, Reading(charge=60, low_battery=True), "Recovering"),
+        (902, Reading(charge=60), "Mains"),
+    ],
+    "missing charge": [
+        (0, Reading(on_battery=True), "OnBattery"),
+        (120, Reading(on_battery=True), "Shedding"),
+        (130, Reading(), "Recovering"),
+        (430, Reading(), "Mains"),
+    ],
+    "battery during recovery": [
+        SHED,
+        (10, MAINS, "Recovering"),
+        (200, BATTERY, "Shedding"),
+        (210, MAINS, "Recovering"),
+        (509, MAINS, "Recovering"),
+    ],
+    "never reachable": [(0, UNREACHABLE, "Unknown"), (9999, UNREACHABLE, "Unknown")],
+    "unreachable on mains": [(0, MAINS, "Mains"), (9999, UNREACHABLE, "Mains")],
+    "unreachable on battery": [
+        (0, BATTERY, "OnBattery"),
+        (9, UNREACHABLE, "OnBattery"),
+        (120, UNREACHABLE, "Shedding"),
+    ],
+    "unreachable during recovery": [SHED, (10, MAINS, "Recovering"), (9999, UNREACHABLE, "Recovering")],
+    "mains after a long operator outage": [(0, BATTERY, "OnBattery"), (9999, MAINS, "Mains")],
+    "clock set back": [(9999, BATTERY, "OnBattery"), (0, BATTERY, "OnBattery"), (120, BATTERY, "Shedding")],
+}
+
+
+@pytest.mark.requirement("UPS-1", "UPS-8")
+@pytest.mark.parametrize("name", TIMELINES)
+def test_state_follows_readings(name):
+    group = new_group()
+    for seconds, result, state in TIMELINES[name]:
+        group = apply(group, seconds, result)
+        assert group.status.ups.state == state, seconds
+        assert apply(group, seconds, result) == group, "the same reading causes no second write"
+
+
+@pytest.mark.requirement("UPS-8")
+def test_resume_annotation_ends_only_the_loss_of_contact_that_it_names():
+    group = apply(new_group(), 0, LOW_BATTERY)
+    assert resume_annotation(group) is None
+    group = apply(group, 10, UNREACHABLE)
+    group = apply(annotate(group, resume_annotation(group)), 20, UNREACHABLE)
+    assert group.status.ups.state == "Unknown"
+    for seconds, result in ((30, LOW_BATTERY), (40, UNREACHABLE), (50, UNREACHABLE)):
+        group = apply(group, seconds, result)
+        assert group.status.ups.state == "Shedding"
+
+
+def test_charge_on_mains_is_stored_in_steps():
+    group, stored = new_group(), []
+    for charge in (88, 89, 87, 93, 97, 100, 99):
+        group = apply(group, 0, Reading(charge=charge))
+        stored.append(group.status.ups.charge)
+    assert stored == [88, 88, 88, 93, 93, 100, 100]
+
+
+def slot_with_record(text):
+    metadata = {"name": "m", "annotations": {names.ANNOTATION_SHED_CLAIM: text}}
+    return Node.from_json({"metadata": metadata, "spec": {"kubernetesNodeName": "node-m"}})
+
+
+def test_shed_record_survives_round_trip():
+    record = ShedRecord("a-1", Call.MANUAL, START, "ada", outside_window=True)
+    assert ShedRecord.read(slot_with_record(record.serialize())) == record
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["", "[]", '{"uid": "a", "call": []}', '{"call": "Manual"}', '{"uid": "a", "call": "Manual", "expiresAt": "soon"}'],
+)
+def test_invalid_shed_record_is_ignored(text):
+    assert ShedRecord.read(slot_with_record(text)) is None
