@@ -173,11 +173,11 @@ servers: $(TEST_ENV)
 
 PARTNERS ?= partners and not exhaustive
 .PHONY: test-partners
-test-partners: servers ## Test the power drivers against real servers (needs root and micromamba)
+test-partners: servers ## Test the power drivers and the UPS against real servers (needs root and micromamba)
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
 		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m '$(PARTNERS)' test/integration/power \
-		test/integration/install/test_init.py
+		test/integration/ups test/integration/install/test_init.py
 
 REAL := $(abspath $(VENV))/control-plane
 HELM := $(abspath $(VENV))/helm

@@ -87,7 +87,7 @@ class NutUps:
         """Connect and return the current state. The credentials are read each time, so they can be rotated."""
         deadline = time.monotonic() + timeout
         try:
-            login = _login_requests(self.credentials) if self.credentials else []
+            login = login_requests(self.credentials) if self.credentials else []
             with _connect(self.host, self.port, deadline) as connection:
                 return read_state(lambda request: _exchange(connection, request, deadline), self.name, login)
         except NutError as error:
@@ -177,7 +177,7 @@ def _split_address(address: str) -> tuple[str, int]:
     return host.strip("[]").lower(), port
 
 
-def _login_requests(directory: Path) -> list[str]:
+def login_requests(directory: Path) -> list[str]:
     """Return the requests that send the credentials. They omit LOGIN: see docs/design/decisions.md."""
     requests = []
     for key in ("username", "password"):

@@ -291,6 +291,7 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         ("agent.enabled=true,pools.namespace=homelab-autoscaler-agent", "pools.namespace cannot be .* the agent"),
         ("clusterAutoscaler.enabled=true,nameOverride=cluster-autoscaler", "nameOverride cannot be"),
         (f"clusterAutoscaler.enabled=true,fullnameOverride={AUTOSCALER}", "fullnameOverride cannot be"),
+        ("ups.servers[0].address=http://ups.lan", "ups/servers/0/address"),
         ("image.tag=1234567", "want string"),
         ("allNamespaces.namespaces={attic}", "Set allNamespaces.enabled"),
     ],
@@ -313,6 +314,19 @@ def test_hardened_values_select_the_bundled_autoscaler(helm):
     assert source["podSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
     assert "namespaceSelector" not in source
     assert pod["spec"]["nodeSelector"] == values["nodeSelector"]
+
+
+@pytest.mark.requirement("SEC-801")
+def test_ups_servers_become_flags_and_their_secrets_are_mounted(render):
+    servers = ("[0].address=a", "[1].address=b:1", "[1].secretName=nut", "[2].address=c:2", "[2].secretName=nut")
+    rendered = objects(*render(*(f"ups.servers{value}" for value in servers)))
+    pod = rendered["Deployment", OPERATOR_NAMESPACE, MANAGER]["spec"]["template"]["spec"]
+    (container,) = pod["containers"]
+    secrets = {entry["name"]: entry["secret"]["secretName"] for entry in pod["volumes"] if "secret" in entry}
+    mounts = {entry["mountPath"]: secrets.get(entry["name"]) for entry in container["volumeMounts"]}
+    flags = [flag.split("=")[1:] for flag in container["args"] if flag.startswith("--ups-server=")]
+    assert flags == [["a"], ["b:1", "/etc/ups-servers/1/nut"], ["c:2", "/etc/ups-servers/2/nut"]]
+    assert [mounts[directory] for _, directory in flags[1:]] == ["nut", "nut"]
 
 
 def test_prometheus_servers_become_flags_and_their_secrets_are_mounted(render):

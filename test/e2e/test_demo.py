@@ -61,7 +61,7 @@ def run(*arguments):
 
 def power_commands(text):
     """Return the (machine, command) pairs from the demo's summary, in order."""
-    return re.findall(r"^ *\d\d:\d\d:\d\d +(rack-\d|workstation) +(on|off) +\S+ +accepted", text, re.MULTILINE)
+    return re.findall(r"^ *\d\d:\d\d:\d\d +([a-z]+-\d|workstation) +(on|off) +\S+ +accepted", text, re.MULTILINE)
 
 
 def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
@@ -91,6 +91,16 @@ def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
     assert positions == sorted(positions)
     assert power_commands(done.stdout) == [("workstation", "on"), ("workstation", "off")]
     assert "closed, opens today at 19:00" in done.stdout
+
+
+@pytest.mark.exhaustive
+def test_ups_demo_sheds_two_pools_in_order_and_restores_their_claims(tmp_path):
+    done = run("--ups", "--data-dir", str(tmp_path / "demo"))
+
+    assert done.returncode == 0, done.stdout + done.stderr
+    commands = power_commands(done.stdout)
+    assert sorted(commands[:2]) == [("compute-1", "on"), ("storage-1", "on")]
+    assert commands[2:] == [("compute-1", "off"), ("storage-1", "off"), ("storage-1", "on"), ("compute-1", "on")]
 
 
 def is_running(pid):
@@ -205,6 +215,7 @@ def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):
         ("--reclaim", "--machines=5"),
         ("--schedule", "--reclaim"),
         ("--reclaim", "--kills=1"),
+        ("--reclaim", "--ups"),
     ],
 )
 def test_incompatible_flags_are_rejected(first, second):

@@ -13,6 +13,7 @@ from homelab_autoscaler.power.driver import DriverContext, NoMeterError, PowerEr
 from homelab_autoscaler.power.drivers.mqtt import MqttDriver
 from homelab_autoscaler.power.meter import MeterReading, plausible_watts
 from homelab_autoscaler.power.request import PowerRequest
+from homelab_autoscaler.ups.nut import read_state
 
 _MAX_REQUESTS = 100
 
@@ -64,6 +65,12 @@ def mqtt_message(data):
     driver = MqttDriver(MqttDriver.model.model_validate(settings), _Context())
     for topic in ("state", "online"):
         driver._on_message(topic, data, False)
+
+
+def nut_replies(data):
+    replies = cycle(data.decode("ascii", "replace").split("\n"))
+    charge = read_state(lambda _: next(replies), "rack", ["USERNAME a"]).charge
+    assert charge is None or 0 <= charge <= 100
 
 
 def power_request(data):

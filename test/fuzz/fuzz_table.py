@@ -25,6 +25,7 @@ from homelab_autoscaler.runtime.certs import CertificateError
 from homelab_autoscaler.runtime.errors import TransportError
 from homelab_autoscaler.runtime.webhook.admission import MalformedReviewError
 from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import KubeconfigError, parse_kubeconfig
+from homelab_autoscaler.ups.nut import NutError
 
 COMMON_WORDS = (
     *("«1»", "«0»", "«a»", "« »", "«[»", "«1,»", '«{"a":»', "«a.»", "«a-»", "«a»~", "«1»~", "«", "»", "»~"),
@@ -232,6 +233,13 @@ TARGETS = (
     http_target("redfish", RedfishDriver, [*as_json(REDFISH), f"{REDIRECT}|{json.dumps(REDFISH)}"]),
     http_target("amt", AmtDriver, [f"{AMT_LOGIN}|{AMT}", f'<?xml version="1.0" encoding="utf-8"?>{AMT}']),
     http_target("proxmox", ProxmoxDriver, [PROXMOX], vmid=100),
+    Target(
+        "nut",
+        devices.nut_replies,
+        (NutError,),
+        ['OK\nVAR rack ups.status "OB LB"\nVAR rack battery.charge "39.5"', "OK\nERR DATA-STALE"],
+        ["OL", "FSD", "CAL", "ERR VAR-NOT-SUPPORTED", '«"»'],
+    ),
     Target(
         "mqtt",
         devices.mqtt_message,

@@ -33,6 +33,9 @@ class ServerProcess:
         """Wait until the process exits."""
         self._process.wait()
 
+    def send_signal(self, number):
+        self._process.send_signal(number)
+
     def stop(self):
         self._process.terminate()
         self._process.wait(_TIMEOUT)

@@ -1,10 +1,12 @@
 """A real NUT server with a `dummy-ups` driver, from Debian's `nut-server`."""
 
 import getpass
+import signal
 import socket
 import tempfile
 import threading
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 from devices.process import ServerProcess, tcp_ready
@@ -15,6 +17,16 @@ PASSWORD = 'a "long" #pass=\\word'
 """The characters that the protocol escapes."""
 _PROGRAMS = Path("/lib/nut")
 _TIMEOUT = 30.0
+
+
+def ask(address, *requests):
+    """Send the requests on one connection, and return the first line of each reply."""
+    with socket.create_connection(tuple(address.split(":")), _TIMEOUT) as connection, connection.makefile("rw") as file:
+        replies = []
+        for request in requests:
+            print(request, file=file, flush=True)
+            replies.append(file.readline().strip())
+        return replies
 
 
 class Upsd:
@@ -92,17 +104,14 @@ class Upsd:
         self._driver = None
         self._wait_for("ups.status", "ERR ")
 
-    def ask(self, *requests):
-        """Send the requests on one connection, and return the first line of each reply."""
-        with (
-            socket.create_connection((self.host, self.port), _TIMEOUT) as connection,
-            connection.makefile("rw") as file,
-        ):
-            replies = []
-            for request in requests:
-                print(request, file=file, flush=True)
-                replies.append(file.readline().strip())
-            return replies
+    @contextmanager
+    def frozen_driver(self):
+        """Suspend the driver. The server reports stale data after 15 seconds."""
+        self._driver.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._driver.send_signal(signal.SIGCONT)
 
     def _start(self, program, arguments, ready):
         variables = [f"NUT_{name}PATH={self._directory}" for name in ("CONF", "STATE", "ALTPID")]
@@ -110,11 +119,11 @@ class Upsd:
         return ServerProcess(command, self._directory / f"{program}.log", ready)
 
     def _administer(self, request):
-        replies = self.ask("USERNAME admin", "PASSWORD admin", request)
+        replies = ask(self.address, "USERNAME admin", "PASSWORD admin", request)
         assert replies[-1].startswith("OK"), replies
 
     def _wait_for(self, variable, text):
         deadline = time.monotonic() + _TIMEOUT
-        while text not in (reply := self.ask(f"GET VAR {self.name} {variable}")[0]):
+        while text not in (reply := ask(self.address, f"GET VAR {self.name} {variable}")[0]):
             assert time.monotonic() < deadline, f"upsd still returns {reply}"
             threading.Event().wait(0.02)
