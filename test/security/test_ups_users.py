@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.usefix
 SINCE = "2026-03-04T12:00:00Z"
 
 
-def create_group(client, name, **nut):
+def create_group(client, name, /, **nut):
     spec = {"ups": {"nut": {"address": "[fd00::5]:3493", "name": "rack"} | nut}}
     return client.create_json(Group, {"metadata": {"name": name}, "spec": spec}, POOLS_NAMESPACE)
 
