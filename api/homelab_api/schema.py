@@ -297,7 +297,7 @@ ZoneName: TypeAlias = Annotated[
     pattern_rule("^[A-Z][-+A-Za-z0-9_/]*$", "a time zone", "use an IANA name such as Europe/Berlin, or UTC"),
 ]
 
-_IS_DURATION: Final = "self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')"
+_IS_DURATION: Final = "self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')"
 # Durations are int-or-string in the CRD, so that a number without a unit gets this message. The other duration rules
 # accept values that are not strings and leave the error to this rule.
 DURATION_RULE: Final = CelRule(
@@ -322,9 +322,14 @@ def min_duration(limit: str) -> CelRule:
 
 
 def max_duration(limit: str = "87600h") -> CelRule:
-    """Return a rule that limits a duration to at most `limit`, for example `24h`. The default is ten years."""
+    """Return a rule that limits a duration to at most `limit`, for example `24h`. The default is ten years.
+
+    The rule replaces `DURATION_RULE`. Kubernetes 1.30 ignores `maxLength` when it estimates the cost of matching an
+    int-or-string value, and two matches for each duration would exceed the budget of the Group CRD.
+    """
+    text = f"not a duration of at most {limit}: use a number with a unit, such as 90s or 12m10s"
     return CelRule(
-        f"type(self) != string || !{_IS_DURATION} || duration(self.replace('µ', 'u')) <= duration('{limit}')",
-        f"too long: use at most {limit}",
-        f"'\"' + string(self) + '\" is too long: use at most {limit}'",
+        f"{DURATION_RULE.rule} && duration(self.replace('µ', 'u')) <= duration('{limit}')",
+        text,
+        f"'\"' + string(self) + '\" is {text}'",
     )

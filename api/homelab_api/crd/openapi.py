@@ -230,6 +230,8 @@ def _validations(rules: list[CelRule], existing: list[JsonObject] | None = None)
     """Return the `x-kubernetes-validations` keyword for `existing` followed by `rules`, or {} if both are empty."""
     validations = list(existing or [])
     for rule in rules:
+        # A rule that extends an earlier one replaces it.
+        validations = [earlier for earlier in validations if not rule.rule.startswith(f"{earlier['rule']} && ")]
         entry = {"rule": rule.rule, "message": rule.message}
         if rule.expression:
             entry["messageExpression"] = rule.expression

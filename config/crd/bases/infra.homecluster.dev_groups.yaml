@@ -73,27 +73,21 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                  message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
-                    as 90s or 12m10s'''
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                    || duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'too long: use at most 87600h'
-                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
+                    duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
+                    with a unit, such as 90s or 12m10s'''
               scaleDownUnreadyTime:
                 description: How long a machine must be unready before it is powered off.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                  message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
-                    as 90s or 12m10s'''
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                    || duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'too long: use at most 87600h'
-                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
+                    duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
+                    with a unit, such as 90s or 12m10s'''
               maxNodeProvisionTime:
                 description: 'How long Cluster Autoscaler waits for a node.
 
@@ -103,18 +97,15 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                  message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
-                    as 90s or 12m10s'''
                 - rule: type(self) != string || self.matches('[1-9]')
                   message: 'must be greater than zero: omit the field to use the default'
                   messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use
                     the default'''
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                    || duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'too long: use at most 87600h'
-                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
+                    duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
+                    with a unit, such as 90s or 12m10s'''
               zeroOrMaxNodeScaling:
                 description: Cluster Autoscaler powers on either all machines of the pool or none.
                 type: boolean
@@ -258,18 +249,15 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
                     - rule: type(self) != string || self.matches('[1-9]')
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('720h')
-                      message: 'too long: use at most 720h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
+                        && duration(self.replace('µ', 'u')) <= duration('720h')
+                      message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number
+                        with a unit, such as 90s or 12m10s'''
                     default: 10m0s
               ups:
                 description: Power off the machines during a power cut, and bring them back when power returns.
@@ -321,14 +309,11 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'too long: use at most 24h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
+                        && duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
+                        with a unit, such as 90s or 12m10s'''
                     default: 2m0s
                   shedBelowCharge:
                     description: Also power off the machines when the UPS is on battery and its charge is below
@@ -343,28 +328,22 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'too long: use at most 24h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
+                        && duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
+                        with a unit, such as 90s or 12m10s'''
                     default: 30s
                   resumeAfter:
                     description: How long mains power must be back before the machines may start again.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'too long: use at most 24h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
+                        && duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
+                        with a unit, such as 90s or 12m10s'''
                     default: 5m0s
                   resumeAboveCharge:
                     description: Also wait until the charge has reached this percentage.
@@ -398,18 +377,15 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
                     - rule: type(self) != string || self.matches('[1-9]')
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'too long: use at most 24h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
+                        && duration(self.replace('µ', 'u')) <= duration('24h')
+                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
+                        with a unit, such as 90s or 12m10s'''
                     default: 1h0m0s
                   windows:
                     description: When a machine may be booted. Empty means at any time.
@@ -464,14 +440,11 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                  message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
-                    as 90s or 12m10s'''
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                    || duration(self.replace('µ', 'u')) <= duration('10m')
-                  message: 'too long: use at most 10m'
-                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 10m'''
+                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
+                    duration(self.replace('µ', 'u')) <= duration('10m')
+                  message: 'not a duration of at most 10m: use a number with a unit, such as 90s or 12m10s'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use a number
+                    with a unit, such as 90s or 12m10s'''
               template:
                 description: Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity`
                   on slots.
@@ -596,14 +569,11 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('87600h')
-                      message: 'too long: use at most 87600h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
+                        && duration(self.replace('µ', 'u')) <= duration('87600h')
+                      message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a
+                        number with a unit, such as 90s or 12m10s'''
                     default: 5m0s
                   onTimeout:
                     description: '`Wait` keeps the machine on while pods remain. `Force` deletes them, even past
@@ -668,18 +638,15 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
-                        such as 90s or 12m10s'''
                     - rule: type(self) != string || self.matches('[1-9]')
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
-                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                        || duration(self.replace('µ', 'u')) <= duration('720h')
-                      message: 'too long: use at most 720h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
+                        && duration(self.replace('µ', 'u')) <= duration('720h')
+                      message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number
+                        with a unit, such as 90s or 12m10s'''
               nodeObjects:
                 description: 'Whether the Node object is kept or deleted when its machine is powered off.
 

@@ -164,14 +164,11 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                  message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
-                    as 90s or 12m10s'''
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                    || duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'too long: use at most 87600h'
-                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
+                    duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
+                    with a unit, such as 90s or 12m10s'''
               ttlSecondsAfterFinished:
                 description: Seconds for which the finished claim is kept. The operator keeps it for at least 120
                   seconds.
@@ -189,14 +186,11 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                  message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
-                    as 90s or 12m10s'''
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
-                    || duration(self.replace('µ', 'u')) <= duration('24h')
-                  message: 'too long: use at most 24h'
-                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
+                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
+                    duration(self.replace('µ', 'u')) <= duration('24h')
+                  message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
+                    with a unit, such as 90s or 12m10s'''
             required:
             - slotRef
             - request

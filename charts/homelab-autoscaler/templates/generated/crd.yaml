@@ -93,12 +93,9 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'too long: use at most 10m'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 10m'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''10m'')'
+                    - message: 'not a duration of at most 10m: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''10m'')'
                 drain:
                   default: {}
                   description: 'How a node is drained before its machine is powered off.'
@@ -116,12 +113,9 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                        - message: 'too long: use at most 87600h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                        - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                   type: object
                 energy:
                   description: 'Electricity price and time zone for the energy report.'
@@ -182,15 +176,12 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
-                        - message: 'too long: use at most 24h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                     timezone:
                       default: UTC
                       description: 'Time zone of the windows, for example `Europe/Berlin`.'
@@ -232,15 +223,12 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
-                        - message: 'too long: use at most 720h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
+                        - message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
                   type: object
                 maxNodeProvisionTime:
                   description: |-
@@ -250,15 +238,12 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                     - message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
-                    - message: 'too long: use at most 87600h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 maxSize:
                   description: 'Maximum number of machines that Cluster Autoscaler requests. Also limited by the number of usable slots.'
                   format: int64
@@ -402,23 +387,17 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'too long: use at most 87600h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 scaleDownUnreadyTime:
                   description: 'How long a machine must be unready before it is powered off.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'too long: use at most 87600h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 scaleDownUtilizationThreshold:
                   description: 'A machine with a utilization below this fraction, such as "0.5", may be powered off.'
                   maxLength: 32
@@ -530,12 +509,9 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                        - message: 'too long: use at most 24h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                     nut:
                       description: 'The UPS that supplies the machines.'
                       properties:
@@ -582,24 +558,18 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                        - message: 'too long: use at most 24h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                     shedAfter:
                       default: '2m0s'
                       description: 'Power off the machines after this time on battery. A low battery powers them off at once.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                        - message: 'too long: use at most 24h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                     shedBelowCharge:
                       description: 'Also power off the machines when the UPS is on battery and its charge is below this percentage.'
                       format: int64
@@ -618,15 +588,12 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
-                        - message: 'too long: use at most 720h'
-                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
-                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
+                        - message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
                     pods:
                       default: All
                       description: '`All` replaces Cluster Autoscaler for this pool. `Pinned` wakes only for pods that are tied to one machine.'
@@ -908,12 +875,9 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'too long: use at most 24h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                    - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                 expiresAt:
                   description: 'When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts until it is deleted.'
                   format: date-time
@@ -924,12 +888,9 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'too long: use at most 87600h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 request:
                   description: 'The source of the claim and its pool.'
                   properties:
@@ -6651,54 +6612,42 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                     - message: 'too short: use at least 1s'
                       messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
-                    - message: 'too long: use at most 24h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
+                    - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                 maxAge:
                   default: '5m0s'
                   description: 'Older data makes the schedule provider not ready. Unless `query` is a plain selector, set `timestampQuery`.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
                     - message: 'too short: use at least 1s'
                       messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
-                    - message: 'too long: use at most 168h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 168h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
+                    - message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
                 minOffTime:
                   default: '0s'
                   description: 'After being active, stay inactive for at least this long.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'too long: use at most 168h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 168h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                    - message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
                 minOnTime:
                   default: '0s'
                   description: 'Stay active for at least this long.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
-                    - message: 'too long: use at most 168h'
-                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 168h'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                    - message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'''
+                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
                 query:
                   description: 'PromQL query that returns one series or a scalar.'
                   maxLength: 4096
