@@ -135,6 +135,7 @@ nav:
       - design/schedule-rules.md
       - design/reclaim.md
       - design/powered-on.md
+      - design/ups.md
       - design/power-drivers.md
       - design/remembered-nodes.md
       - design/node-protection.md

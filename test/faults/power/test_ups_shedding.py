@@ -170,6 +170,48 @@ def test_shedding_powers_off_machine_that_is_kept_on_without_claim(cluster, caus
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
+@pytest.mark.requirement("UPS-5")
+def test_boot_in_progress_is_shed_without_counting_as_failure(cluster):
+    cluster.add_machine(boot_seconds=60, stop_seconds=1)
+    cluster.create_claim(call=Call.MANUAL)
+    cluster.run(10)
+    shed(cluster)
+    assert cluster.power() == "off"
+    assert cluster.slot().status.last_claim.reason == "UpsShed"
+    report(cluster, MAINS)
+    assert wait_until_ready(cluster, within=300).status.attempt == 1
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("UPS-3")
+def test_shedding_retries_shutdown_that_was_paused_after_failures(cluster):
+    claim = boot(cluster)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    cluster.delete_claim(claim)
+    cluster.until("paused", lambda: cluster.condition(cluster.slot(), "NeedsHuman"), step=20)
+    cluster.set_power_script("off", "m")
+    report(cluster, LOW_BATTERY, 20)
+    assert cluster.power() == "off"
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("UPS-9")
+@pytest.mark.parametrize("power", ["up", "off"])
+def test_claim_is_restored_if_pool_resumes_at_once_during_drain(cluster, power):
+    cluster.apply_group(ups={"resumeAfter": "0s"})
+    boot(cluster)
+    protect_pod(cluster)
+    report(cluster, LOW_BATTERY, 10)
+    cluster.kill_operator()
+    if power == "off":
+        cut_power(cluster)
+    report(cluster, MAINS, 100)
+    cluster.start()
+    wait_until_ready(cluster, within=300)
+    assert power == "off" or cluster.commands() == ["on"]
+
+
 def reclaim(cluster):
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
     cluster.run(20)

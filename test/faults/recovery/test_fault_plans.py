@@ -120,7 +120,7 @@ def test_crash_during_power_driver_job_gives_same_result_as_clean_run(scenario, 
 @pytest.mark.matrix
 def test_fault_during_power_cut_gives_same_result_as_clean_run(scenario):
     def choose(baseline):
-        return sample_two_crashes_and_one_error(generate_plans(baseline, Fault))
+        return sample_two_crashes_and_one_error(generate_plans(baseline, Fault, status_writes=True))
 
     assert run_three_plans(scenario, choose) == []
 

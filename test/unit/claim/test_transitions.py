@@ -20,7 +20,7 @@ TRANSITIONS = [
     ("pending booting ready", "completed", "ScheduleEnded KillSwitch Abandoned"),
     # Additions to the specification, described in docs/reference/reasons.md.
     ("pending booting", "failed", "SlotLocked"),
-    ("pending booting ready", "completed", "Expired"),
+    ("pending booting ready", "completed", "UpsShed Expired Idle"),
 ]
 
 

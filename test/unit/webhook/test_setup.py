@@ -6,6 +6,7 @@ import pytest
 import yaml
 from upstream import five_spot
 
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime import NotFoundError
@@ -110,12 +111,23 @@ def test_slot_missing_only_from_cache_does_not_cause_denial(make):
     assert judges(EmptyCacheManager(held=[slot]))[PATH_CLAIMS](create_request(claim.to_json())).allowed
 
 
+@pytest.mark.requirement("UPS-4")
+@pytest.mark.parametrize(("state", "allowed"), [("OnBattery", True), ("Shedding", False), ("Recovering", False)])
+def test_claim_is_denied_while_its_pool_is_shed(make, state, allowed):
+    slot, ups = make.slot(), {"nut": {"address": "ups.lan", "name": "rack"}}
+    metadata = {"name": slot.group, "namespace": slot.namespace}
+    group = Group.from_json({"metadata": metadata, "spec": {"ups": ups}, "status": {"ups": {"state": state}}})
+    decision = judges(EmptyCacheManager(held=[slot, group]))[PATH_CLAIMS](create_request(make.claim().to_json()))
+    assert decision.allowed is allowed
+    assert ("when the pool has resumed" in str(decision)) is not allowed
+
+
 def test_claim_present_only_in_stale_cache_does_not_cause_denial(make):
     slot = make.slot()
 
     class Late(EmptyCacheManager):
         def get(self, name, namespace=None):
-            return slot
+            return slot if name == slot.name else None
 
         def by_index(self, index, value):
             return [make.claim("yesterday")] if index == INDEX_SLOT else []
