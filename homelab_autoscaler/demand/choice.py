@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from dataclasses import dataclass, field
 from decimal import Decimal
-from typing import TYPE_CHECKING
+from functools import cache
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.meta import abbreviate
 from homelab_autoscaler.demand.fit import why_unfit
-from homelab_autoscaler.demand.selectors import matches
+from homelab_autoscaler.demand.index import RoomIndex, group_nodes, members, union
+from homelab_autoscaler.demand.packing import Item, Packer
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.index import NodeSet
     from homelab_autoscaler.demand.needs import Needs
+    from homelab_autoscaler.demand.packing import Packing
     from homelab_autoscaler.demand.pods import PodSummary
+
+_MAX_LISTED_MACHINES: Final = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,12 +73,14 @@ class Choice:
         placed: The machine of each pod that has one, including the machines that were already requested.
         unplaced: For each other pod, a message that says why no machine can take it.
         pinned: For each pod that is tied to one machine, that machine.
+        rejected: For the explained pod, why it is not placed on each other machine.
     """
 
     wake: dict[str, list[PodSummary]] = field(default_factory=dict)
     placed: dict[str, str] = field(default_factory=dict)
     unplaced: dict[str, str] = field(default_factory=dict)
     pinned: dict[str, str] = field(default_factory=dict)
+    rejected: dict[str, str] = field(default_factory=dict)
 
 
 def choose_machines(
@@ -79,6 +88,8 @@ def choose_machines(
     machines: Sequence[Machine],
     limits: Mapping[str, int],
     other_nodes: Sequence[Room] = (),
+    *,
+    explain: str = "",
 ) -> Choice:
     """Place pending pods on as few additional machines as possible, and on the cheapest ones.
 
@@ -87,38 +98,115 @@ def choose_machines(
         machines: All machines of the pools. Of equally good machines, the earlier one is chosen.
         limits: How many more machines each pool may wake. A pool that is not listed has no limit.
         other_nodes: The nodes that are not in `machines`. A pod that selects one of them is not tied to a machine.
+        explain: The key of a pod for which to fill in `Choice.rejected`.
     """
-    choice, rooms = Choice(), {machine.name: machine.room for machine in machines}
-    woken: Counter[str] = Counter()
+    fleet = _Fleet(machines, other_nodes)
+    choice, items = Choice(), {}
     for entry in pods:
-        selected = [
-            room
-            for room in (*rooms.values(), *other_nodes)
-            if all(any(matches(term, room.labels) for term in rule.terms) for rule in entry.needs.rules)
-        ]
-        if entry.needs.rules and len(selected) == 1:
-            choice.pinned |= {entry.pod.key: name for name, room in rooms.items() if room is selected[0]}
-    for entry in sorted(pods, key=lambda entry: (entry.pod.key not in choice.pinned, entry.pod.key)):
-        reasons, key, annotations = [], entry.pod.key, entry.pod.metadata.annotations
-        for machine in sorted(machines, key=lambda m: (not (m.is_requested or m.name in choice.wake), m.cost)):
-            is_new = not (machine.is_requested or machine.name in choice.wake)
-            reason = why_unfit(entry.needs, rooms[machine.name]) or entry.excluded.get(machine.name) or machine.obstacle
-            if annotations.get(names.ANNOTATION_WAKE_SLOT, machine.name) != machine.name:
-                reason = "is not the slot in the pod's annotation"
-            if annotations.get(names.ANNOTATION_WAKE_POOL, machine.pool) != machine.pool:
-                reason = "is not in the pool in the pod's annotation"
-            if not reason and is_new and machine.pinned_only and key not in choice.pinned:
-                reason = "wakes only for pods that are tied to it"
-            if not reason and is_new and woken[machine.pool] >= limits.get(machine.pool, len(machines)):
-                reason = "is in a pool that has reached its maxSize"
-            if not reason:
-                woken[machine.pool] += is_new
-                rooms[machine.name] = rooms[machine.name].with_pods([entry.needs])
-                choice.placed[key] = machine.name
-                if not machine.is_requested:
-                    choice.wake.setdefault(machine.name, []).append(entry.pod)
-                break
-            reasons.append(f"{machine.name} {reason}")
-        else:
-            choice.unplaced[key] = entry.needs.problem or "; ".join(reasons[:5])
+        items[entry.pod.key] = Item(entry.needs, fleet.candidates(entry))
+        if machine := fleet.tied_machine(entry):
+            choice.pinned[entry.pod.key] = machine.name
+
+    def urgency(entry: PendingPod) -> tuple[object, ...]:
+        """Pods with few candidates and large pods come early, because they are the hardest to place."""
+        key = entry.pod.key
+        size = fleet.size_of(entry.needs.requests)
+        return key not in choice.pinned, -entry.pod.state.priority, items[key].candidates.bit_count(), -size, key
+
+    ordered = sorted(pods, key=urgency)
+    queue, pinned_count = [items[entry.pod.key] for entry in ordered], len(choice.pinned)
+    packing = Packer(fleet.machines, fleet.ranks, fleet.index, limits).pack(queue[:pinned_count], queue[pinned_count:])
+    for entry, item in zip(ordered, queue, strict=True):
+        if entry.pod.key == explain:
+            others = ((i, other) for i, other in enumerate(fleet.machines) if i != packing.machine_of.get(item))
+            choice.rejected = {other.name: fleet.why_not(entry, item, i, packing) for i, other in others}
+        if item not in packing.machine_of:
+            choice.unplaced[entry.pod.key] = fleet.why_unplaced(entry, item, packing)
+            continue
+        machine = fleet.machines[packing.machine_of[item]]
+        choice.placed[entry.pod.key] = machine.name
+        if not machine.is_requested:
+            choice.wake.setdefault(machine.name, []).append(entry.pod)
     return choice
+
+
+class _Fleet:
+    """Answers which machines a pod may use. The machines come first in the index, and then the other nodes."""
+
+    def __init__(self, machines: Sequence[Machine], other_nodes: Sequence[Room]) -> None:
+        self._largest = {name: max([1, *(m.room.free.get(name, 0) for m in machines)]) for name in ("cpu", "memory")}
+        by_cost = sorted(machines, key=lambda machine: machine.cost)
+        self.ranks = sorted(range(len(by_cost)), key=lambda rank: -self.size_of(by_cost[rank].room.free.items()))
+        self.machines = machines = [by_cost[rank] for rank in self.ranks]
+        rooms = [machine.room for machine in machines]
+        node_names = {room.name for room in rooms}
+        self.index = RoomIndex([*rooms, *(room for room in other_nodes if room.name not in node_names)])
+        self._all = (1 << len(machines)) - 1
+        self._usable = union(1 << position for position, machine in enumerate(machines) if not machine.obstacle)
+        self._slots = _by_name(machine.name for machine in machines)
+        self._pools = _by_name(machine.pool for machine in machines)
+        self._fitting = cache(self.index.candidates)
+
+    def candidates(self, entry: PendingPod) -> NodeSet:
+        """Return the machines that the pod may use if they are not full."""
+        excluded = union(self._slots.get(name, 0) for name in entry.excluded)
+        return self._fitting(entry.needs) & self._annotated(entry.pod) & self._usable & ~excluded
+
+    def size_of(self, amounts: Iterable[tuple[str, int]]) -> float:
+        """Return CPU and memory as fractions of the largest machine, added together."""
+        return sum(amount / self._largest[name] for name, amount in amounts if name in self._largest)
+
+    def tied_machine(self, entry: PendingPod) -> Machine | None:
+        """Return the only node that the pod's selectors, volumes, devices and annotation allow, if it is a machine."""
+        devices = [(name, 1) for name, _ in entry.needs.requests if "/" in name]
+        nodes = self.index.selected(entry.needs.rules) & self.index.with_free(devices)
+        if names.ANNOTATION_WAKE_SLOT in entry.pod.metadata.annotations:
+            nodes &= self._annotated(entry.pod)
+        elif not (entry.needs.rules or devices):
+            return None
+        return self.machines[nodes.bit_length() - 1] if nodes.bit_count() == 1 and nodes & self._all else None
+
+    def why_unplaced(self, entry: PendingPod, item: Item, packing: Packing) -> str:
+        """Return the reasons of the few machines that come closest to taking the pod."""
+        if entry.needs.problem:
+            return entry.needs.problem
+        allowed = self._annotated(entry.pod)
+        if not allowed:
+            keys = (names.ANNOTATION_WAKE_SLOT, names.ANNOTATION_WAKE_POOL)
+            annotations = entry.pod.metadata.annotations
+            wanted = " and ".join(f'{key}="{abbreviate(annotations[key])}"' for key in keys if key in annotations)
+            return f"no machine with wake on demand matches {wanted}" if wanted else "the pools have no machines"
+        fitting, selected = self._fitting(entry.needs) & allowed, self.index.selected(entry.needs.rules) & allowed
+        groups = (item.candidates, fitting & ~item.candidates, selected & ~fitting, allowed & ~selected)
+        positions = list(islice(chain.from_iterable(map(members, groups)), _MAX_LISTED_MACHINES))
+        reasons = [f"{self.machines[i].name} {self.why_not(entry, item, i, packing)}" for i in positions]
+        unlisted = allowed.bit_count() - len(positions)
+        return "; ".join([*reasons, *([f"{unlisted} more cannot take the pod either"] if unlisted else [])])
+
+    def why_not(self, entry: PendingPod, item: Item, position: int, packing: Packing) -> str:
+        """Return why the pod is not placed on a machine."""
+        machine = self.machines[position]
+        if not self._annotated(entry.pod) >> position & 1:
+            return "is excluded by the pod's annotation"
+        if reason := why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name):
+            return reason
+        if item in packing.machine_of:
+            return "is not needed, because another machine takes the pod"
+        if position in packing.rooms:
+            return "is needed for other pending pods"
+        if machine.pinned_only and self.tied_machine(entry) is None:
+            return "wakes only for pods that are tied to it"
+        return f'is in pool "{machine.pool}", which has reached its maxSize'
+
+    def _annotated(self, pod: PodSummary) -> NodeSet:
+        """Return the machines that the pod's annotations allow."""
+        nodes, annotations = self._all, pod.metadata.annotations
+        for key, groups in ((names.ANNOTATION_WAKE_SLOT, self._slots), (names.ANNOTATION_WAKE_POOL, self._pools)):
+            if key in annotations:
+                nodes &= groups.get(annotations[key], 0)
+        return nodes
+
+
+def _by_name(all_names: Iterable[str]) -> Mapping[str, NodeSet]:
+    """Return the machines for each name. `namespace/name` is also listed as `name`."""
+    return group_nodes((i, key) for i, name in enumerate(all_names) for key in (name, name.rpartition("/")[2]))

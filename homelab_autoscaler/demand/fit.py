@@ -60,7 +60,7 @@ def why_unfit(needs: Needs, room: Room) -> str:
 
     Unless it is `needs.problem`, the text continues a sentence about the node, such as "has too little free cpu".
     """
-    return needs.problem or why_excluded(needs, room) or why_full(needs, room)
+    return needs.problem or _why_excluded(needs, room) or why_full(needs, room)
 
 
 def why_uncertain(needs: Needs, labels: Mapping[str, str], room: Room) -> str:
@@ -76,7 +76,7 @@ def why_uncertain(needs: Needs, labels: Mapping[str, str], room: Room) -> str:
     return ""
 
 
-def why_excluded(needs: Needs, room: Room) -> str:
+def _why_excluded(needs: Needs, room: Room) -> str:
     """Return why the pod cannot run on the node even if the node is empty, apart from its resources. Or return ""."""
     for rule in needs.rules:
         if not any(matches(term, room.labels) for term in rule.terms):

@@ -179,6 +179,7 @@ def _unmodelled_constraint(spec: SchedulingSpec) -> str:
         "a toleration that compares numbers": any(
             entry.operator not in {"", "Equal", "Exists"} for entry in spec.tolerations
         ),
+        "an ephemeral volume": any(volume.ephemeral is not None for volume in spec.volumes),
         "an inline disk volume": any(
             volume.iscsi or volume.rbd or volume.gce_persistent_disk or volume.aws_elastic_block_store
             for volume in spec.volumes

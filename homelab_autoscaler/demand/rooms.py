@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Taint
 from homelab_api.quantity import valid_quantities
-from homelab_autoscaler.demand.fit import Room, why_excluded, why_full
+from homelab_autoscaler.demand.fit import Room, why_unfit
 from homelab_autoscaler.demand.needs import to_amount
 from homelab_autoscaler.demand.selectors import NODE_NAME
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
@@ -82,27 +82,49 @@ def expected_room(
         daemon_sets: All DaemonSets. Their pods are subtracted, whether or not they exist yet.
         pods: The pods that are bound to the Node.
     """
-    name = slot.spec.kubernetes_node_name
-    record = RememberedNode.read(slot) or RememberedNode()
-    labels = _expected_labels(slot, group, node, record)
-    room = make_room(name, labels, _expected_taints(slot, group, node), _expected_resources(slot, group, node, record))
-    room = room.with_pods(
-        pod.needs for pod in pods if not (pod.ended or pod.deleting or pod.controller_kind == "DaemonSet")
+    known = _known_node(slot, node)
+    room = make_room(
+        slot.spec.kubernetes_node_name,
+        _expected_labels(slot, group, node, known),
+        _expected_taints(slot, group, node, known),
+        _expected_resources(slot, group, known),
     )
-    for daemon_set in daemon_sets:
-        if not (daemon_set.deleting or why_excluded(daemon_set.needs, room) or why_full(daemon_set.needs, room)):
+    staying = (pod for pod in pods if not (pod.ended or pod.deleting or pod.controller_kind == "DaemonSet"))
+    room = room.with_pods(pod.needs for pod in staying)
+    for daemon_set in sorted(daemon_sets, key=lambda entry: (entry.namespace, entry.name)):
+        if not (daemon_set.deleting or why_unfit(daemon_set.needs, room)):
             room = room.with_pods([daemon_set.needs])
     return room
 
 
-def _expected_labels(slot: Node, group: Group, node: CoreNode | None, record: RememberedNode) -> dict[str, str]:
-    platform = {names.LABEL_OS: record.operating_system, names.LABEL_ARCH: record.architecture}
+def _known_node(slot: Node, node: CoreNode | None) -> RememberedNode | None:
+    """Return what the machine's Node had or has, or None if the machine was never seen."""
+    record = RememberedNode.read(slot)
+    if node is None:
+        return record
+    # A device plugin reports zero until it runs.
+    allocatable = {name: amount for name, amount in node.status.allocatable.items() if amount != "0"}
+    known = RememberedNode(taints=node.spec.taints).sanitized()
+    if record is not None:
+        allocatable = record.allocatable | allocatable
+        if record.uid != node.uid:
+            known = record  # A new Node may have startup taints, and it may still lack the remembered keys.
+    role_taints = [taint for taint in node.spec.taints if taint.key == names.TAINT_ROLE]
+    return known.model_copy(update={"allocatable": allocatable, "taints": [*known.taints, *role_taints]})
+
+
+def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: RememberedNode | None) -> dict[str, str]:
+    labels = DEFAULT_LABELS | (group.spec.template.labels if group.spec.template else {})
+    labels[names.LABEL_HOSTNAME] = slot.spec.kubernetes_node_name
+    if known is not None:
+        # The template only supplies the labels that a record cannot hold, such as the instance type.
+        recordable = RememberedNode(labels=labels).sanitized().labels
+        platform = {names.LABEL_OS: known.operating_system, names.LABEL_ARCH: known.architecture}
+        labels = {key: value for key, value in labels.items() if key not in recordable}
+        labels |= {key: value for key, value in platform.items() if value} | known.labels
     return {
-        **DEFAULT_LABELS,
-        **(group.spec.template.labels if group.spec.template else {}),
-        names.LABEL_HOSTNAME: slot.spec.kubernetes_node_name,
-        **{key: value for key, value in platform.items() if value},
-        **record.labels,
+        **{f"beta.{key}": labels[key] for key in DEFAULT_LABELS},
+        **labels,
         **(node.metadata.labels if node else {}),
         **configured_metadata(slot, group).labels,
         names.LABEL_GROUP: group.name,
@@ -110,15 +132,15 @@ def _expected_labels(slot: Node, group: Group, node: CoreNode | None, record: Re
     }
 
 
-def _expected_taints(slot: Node, group: Group, node: CoreNode | None) -> list[Taint]:
-    taints = permanent_taints(group, [slot])
+def _expected_taints(slot: Node, group: Group, node: CoreNode | None, known: RememberedNode | None) -> list[Taint]:
+    taints = permanent_taints(group, [slot], known.taints if known else None)
     if node is not None and node.spec.unschedulable and names.ANNOTATION_CORDONED_BY not in node.metadata.annotations:
-        taints.append(_CORDON)
+        taints.append(_CORDON)  # The operator removes only its own cordon.
     return taints
 
 
-def _expected_resources(slot: Node, group: Group, node: CoreNode | None, record: RememberedNode) -> dict[str, str]:
+def _expected_resources(slot: Node, group: Group, known: RememberedNode | None) -> dict[str, str]:
     template = group.spec.template
-    reported = record.allocatable or (node.status.allocatable if node else {})
-    described = {**_UNKNOWN_DISK, **(template.capacity | template.allocatable if template else {})}
-    return {"pods": DEFAULT_PODS, **described, **reported, **valid_quantities(slot.spec.node_capacity)}
+    described = _UNKNOWN_DISK | (template.capacity | template.allocatable if template else {})
+    reported = known.allocatable if known else {}
+    return {"pods": DEFAULT_PODS, **(reported or described), **valid_quantities(slot.spec.node_capacity)}

@@ -23,6 +23,7 @@ _BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
 _SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
 _LEGACY_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
 _NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
+_UNBOUND: Final = "an unbound PersistentVolumeClaim"
 _ZONE_LABELS: Final = {  # Each label of a volume, and the label that a node may have instead.
     f"{domain}/{name}": f"topology.kubernetes.io/{name}"
     for domain in ("topology.kubernetes.io", "failure-domain.beta.kubernetes.io")
@@ -63,22 +64,38 @@ class Storage:
         claim = self._claims.get((namespace, name))
         if claim is None or claim.deleting:
             return Needs(problem="is being deleted" if claim else "does not exist")
-        if claim.spec.volume_name and _BIND_COMPLETED in claim.metadata.annotations:
-            volume = self._volumes.get(claim.spec.volume_name)
-            if volume is None or volume.unreadable_reason:
-                return Needs(problem="is bound to a PersistentVolume that is missing or unreadable")
-            reason = f'cannot use the volume of PersistentVolumeClaim "{name}"'
-            all_terms = (_affinity_terms(volume), *_zone_terms(volume))
-            return Needs(rules=tuple(NodeRule(reason, terms) for terms in all_terms if terms != _EVERY_NODE))
+        if claim.status.phase == "Lost" or claim.unreadable_reason:
+            return Needs(problem="has lost its volume or is unreadable")
+        if claim.spec.volume_name:
+            return self._volume_needs(claim)
         storage_class = self._classes.get(_class_name(claim))
-        if claim.spec.volume_name or not storage_class or storage_class.volume_binding_mode != "WaitForFirstConsumer":
-            return Needs(problem="is not bound, and it does not wait for a node")
+        if storage_class is None or storage_class.volume_binding_mode != "WaitForFirstConsumer":
+            return Needs(problem="is not bound, and it has no StorageClass that waits for the pod's node")
         rules = [NodeRule(f'has no volume for PersistentVolumeClaim "{name}"', self._offers(claim, storage_class))]
         if node := claim.metadata.annotations.get(_SELECTED_NODE):
             reason = f'is not the node that was selected for PersistentVolumeClaim "{name}"'
             rules.append(NodeRule(reason, ((Requirement(NODE_NAME, "In", (node,)),),)))
+        return Needs(rules=tuple(rule for rule in rules if () not in rule.terms), unmodelled=_UNBOUND)
+
+    def _volume_needs(self, claim: PersistentVolumeClaim) -> Needs:
+        """Return the needs of a claim that names its volume. If it is not bound yet, it will be in a moment."""
+        volume = self._volumes.get(claim.spec.volume_name)
+        if volume is None or volume.unreadable_reason:
+            return Needs(problem="names a PersistentVolume that is missing or unreadable")
+        owner = volume.spec.claim_ref
+        is_bound = _BIND_COMPLETED in claim.metadata.annotations or claim.status.phase == "Bound"
+        if not is_bound and owner is not None and (owner.namespace, owner.name) != (claim.namespace, claim.name):
+            return Needs(problem="names a PersistentVolume that belongs to another claim")
+        constraints = {
+            _UNBOUND: not is_bound,
+            "a ReadWriteOncePod volume": "ReadWriteOncePod" in claim.spec.access_modes,
+            "a hostPath PersistentVolume": volume.spec.host_path is not None,
+        }
+        reason = f'cannot use the volume of PersistentVolumeClaim "{claim.name}"'
+        all_terms = (_affinity_terms(volume), *_zone_terms(volume))
         return Needs(
-            rules=tuple(rule for rule in rules if () not in rule.terms), unmodelled="an unbound PersistentVolumeClaim"
+            rules=tuple(NodeRule(reason, terms) for terms in all_terms if terms != _EVERY_NODE),
+            unmodelled=next((name for name, is_used in constraints.items() if is_used), ""),
         )
 
     def _offers(self, claim: PersistentVolumeClaim, storage_class: StorageClass) -> tuple[Term, ...]:

@@ -18,7 +18,7 @@ DEFAULT_LABELS: Final = {names.LABEL_OS: "linux", names.LABEL_ARCH: "amd64"}
 DEFAULT_PODS: Final = "110"
 """The kubelet's default. Without a `pods` resource, no pod fits on a node."""
 
-TRANSIENT_TAINTS: Final = frozenset(
+_TRANSIENT_TAINTS: Final = frozenset(
     {
         names.TAINT_TO_BE_DELETED,
         names.TAINT_DELETION_CANDIDATE,
@@ -39,21 +39,23 @@ def remembered_nodes(slots: Sequence[Node]) -> list[RememberedNode]:
     return [record for slot in bootable(slots) if (record := RememberedNode.read(slot))]
 
 
-def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
+def permanent_taints(group: Group, slots: Sequence[Node], observed: Sequence[Taint] | None = None) -> list[Taint]:
     """Return the taints that remain on a node after it becomes usable, which pods must tolerate.
 
     Readiness taints and the temporary taints of drains and reclaims are excluded. So are the keys in `taintsToRemove`,
-    unless the operator itself adds the taint.
+    unless the operator itself adds the taint. `observed` replaces the taints of the template and the records.
     """
     readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
     ignored_keys = {taint.key for slot in slots for taint in slot.spec.taints_to_remove}
     described = group.spec.template.taints if group.spec.template else []
     applied = [taint for slot in slots for taint in configured_metadata(slot, group).taints]
     remembered = [taint for record in remembered_nodes(slots) for taint in record.taints]
+    if observed is not None:
+        described, remembered = [], list(observed)
     taints: dict[tuple[str, str], Taint] = {}
     for taint in (*described, *(applied if slots else group.spec.node_taints), *remembered):
         identity = (taint.key, taint.effect)
         is_ignored = taint.key in ignored_keys and taint not in applied
-        if identity not in readiness_taints and taint.key not in TRANSIENT_TAINTS and not is_ignored:
+        if identity not in readiness_taints and taint.key not in _TRANSIENT_TAINTS and not is_ignored:
             taints.setdefault(identity, taint)
     return list(taints.values())

@@ -49,7 +49,14 @@ class PersistentVolumeClaimSpec(KubeModel):
 
     volume_name: str = ""
     storage_class_name: str | None = None
+    access_modes: list[str] = Field(default_factory=list)
     resources: Resources = Field(default_factory=Resources)
+
+
+class PersistentVolumeClaimStatus(KubeModel):
+    """The phase of a PersistentVolumeClaim: Pending, Bound or Lost."""
+
+    phase: str = ""
 
 
 class PersistentVolumeClaim(KubeObject):
@@ -58,6 +65,7 @@ class PersistentVolumeClaim(KubeObject):
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims")
 
     spec: PersistentVolumeClaimSpec = Field(default_factory=PersistentVolumeClaimSpec)
+    status: PersistentVolumeClaimStatus = Field(default_factory=PersistentVolumeClaimStatus)
 
 
 class NodeSelectorRequirement(KubeModel):
@@ -99,6 +107,7 @@ class PersistentVolumeSpec(KubeModel):
 
     storage_class_name: str = ""
     capacity: dict[str, str] = Field(default_factory=dict)
+    host_path: dict[str, str] | None = None
     claim_ref: ClaimReference | None = None
     node_affinity: VolumeNodeAffinity = Field(default_factory=VolumeNodeAffinity)
 

@@ -1,0 +1,104 @@
+"""Finds the nodes on which a pod may fit without checking each node.
+
+A set of nodes is an integer in which bit `i` stands for the `i`-th room. With 1,000 nodes, intersecting two such sets
+costs about as much as checking one node.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from functools import cache, reduce
+from itertools import accumulate
+from operator import and_, or_
+from typing import TYPE_CHECKING, TypeAlias, TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import Hashable, Iterable, Iterator, Sequence
+
+    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.needs import Needs, Toleration
+    from homelab_autoscaler.demand.selectors import NodeRule, Requirement
+
+NodeSet: TypeAlias = int
+K = TypeVar("K", bound="Hashable")
+
+
+def members(nodes: NodeSet) -> Iterator[int]:
+    """Yield the positions of the nodes in ascending order."""
+    while nodes:
+        lowest = nodes & -nodes
+        yield lowest.bit_length() - 1
+        nodes ^= lowest
+
+
+def union(sets: Iterable[NodeSet]) -> NodeSet:
+    """Return the nodes that are in any of the sets."""
+    return reduce(or_, sets, 0)
+
+
+def group_nodes(entries: Iterable[tuple[int, K]]) -> defaultdict[K, NodeSet]:
+    """Return the set of the positions that have each value."""
+    groups: defaultdict[K, NodeSet] = defaultdict(int)
+    for position, value in entries:
+        groups[value] |= 1 << position
+    return groups
+
+
+class RoomIndex:
+    """The labels, taints and free resources of a list of rooms."""
+
+    def __init__(self, rooms: Sequence[Room]) -> None:
+        self._rooms = rooms
+        self._all: NodeSet = (1 << len(rooms)) - 1
+        self._by_taints = group_nodes(enumerate(room.taints for room in rooms))
+        self._by_label: dict[str, dict[str, NodeSet]] = defaultdict(dict)
+        labels = group_nodes((position, label) for position, room in enumerate(rooms) for label in room.labels.items())
+        for (key, value), nodes in labels.items():
+            self._by_label[key][value] = nodes
+        self._resources = {name: self._sort_by(name) for name in {name for room in rooms for name in room.free}}
+        self._with_label = {key: union(by_value.values()) for key, by_value in self._by_label.items()}
+        self._meeting = cache(self._find_meeting)
+        self._tolerated = cache(self._find_tolerated)
+
+    def candidates(self, needs: Needs) -> NodeSet:
+        """Return the nodes that pass `why_unfit`, apart from its check of host ports."""
+        if needs.problem:
+            return 0
+        return self.selected(needs.rules) & self._tolerated(needs.tolerations) & self.with_free(needs.requests)
+
+    def selected(self, rules: Iterable[NodeRule]) -> NodeSet:
+        """Return the nodes that match all rules."""
+        return self._common(union(self._common(map(self._meeting, term)) for term in rule.terms) for rule in rules)
+
+    def with_free(self, requests: Iterable[tuple[str, int]]) -> NodeSet:
+        """Return the nodes that have at least these amounts free."""
+        nodes = self._all
+        for resource, amount in requests:
+            amounts, at_least = self._resources.get(resource, ([], [0]))
+            nodes &= at_least[bisect_left(amounts, amount)]
+        return nodes
+
+    def _common(self, sets: Iterable[NodeSet]) -> NodeSet:
+        return reduce(and_, sets, self._all)
+
+    def _sort_by(self, resource: str) -> tuple[list[int], list[NodeSet]]:
+        """Return the free amounts in ascending order, and for each the nodes with at least that amount."""
+        groups = group_nodes((i, room.free[resource]) for i, room in enumerate(self._rooms) if resource in room.free)
+        amounts = sorted(groups)
+        return amounts, list(accumulate((groups[amount] for amount in reversed(amounts)), or_, initial=0))[::-1]
+
+    def _find_meeting(self, requirement: Requirement) -> NodeSet:
+        by_value, labelled = self._by_label.get(requirement.key, {}), self._with_label.get(requirement.key, 0)
+        if requirement.operator in {"In", "NotIn"}:
+            listed = union(by_value.get(value, 0) for value in requirement.values)
+            return listed if requirement.operator == "In" else self._all & ~listed
+        accepted = union(nodes for value, nodes in by_value.items() if requirement.accepts(value))
+        return accepted | (self._all & ~labelled if requirement.accepts(None) else 0)
+
+    def _find_tolerated(self, tolerations: tuple[Toleration, ...]) -> NodeSet:
+        return union(
+            nodes
+            for taints, nodes in self._by_taints.items()
+            if all(any(toleration.tolerates(taint) for toleration in tolerations) for taint in taints)
+        )
