@@ -77,7 +77,7 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
 	@for suite in test test-slow test-exhaustive test-partners test-cluster test-chart test-security test-web-ui \
-		test-monitoring test-kinds test-runtime test-newest-python test-home-assistant; \
+		test-monitoring test-scheduler test-kinds test-runtime test-newest-python test-home-assistant; \
 		do $(MAKE) --no-print-directory $$suite PARTNERS=partners SCENARIOS='cluster and not kubelet' || exit; done
 
 .PHONY: e2e
@@ -203,6 +203,10 @@ test-chart: real-server helm $(INSTALLED)-chart ## Test the Helm charts on the s
 test-security: real-server ## Test what each actor of the threat model can do, on a real API server (needs micromamba)
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security \
 		$(if $(CI),--suite=short) $(ARGS)
+
+.PHONY: test-scheduler
+test-scheduler: real-server ## Compare the fit check with a real kube-scheduler (FIT_CASES=3000 for more; needs micromamba)
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m scheduler test/scheduler $(ARGS)
 
 .PHONY: test-web-ui
 test-web-ui: $(TEST_ENV) $(INSTALLED)-browser ## Test the web UI (installs Chromium; SCREENSHOTS=docs/images updates the screenshots)

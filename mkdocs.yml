@@ -141,6 +141,7 @@ nav:
       - design/node-protection.md
       - design/takeover.md
       - design/provider.md
+      - design/pod-fit.md
       - design/energy.md
       - design/runtime.md
       - design/decisions.md

@@ -136,7 +136,8 @@ class _Fleet:
     def __init__(self, machines: Sequence[Machine], other_nodes: Sequence[Room]) -> None:
         self._largest = {name: max([1, *(m.room.free.get(name, 0) for m in machines)]) for name in ("cpu", "memory")}
         by_cost = sorted(machines, key=lambda machine: machine.cost)
-        self.ranks = sorted(range(len(by_cost)), key=lambda rank: -self.size_of(by_cost[rank].room.free.items()))
+        keys = [(-self.size_of(machine.room.free.items()), machine.cost, machine.name) for machine in by_cost]
+        self.ranks = sorted(range(len(by_cost)), key=keys.__getitem__)
         self.machines = machines = [by_cost[rank] for rank in self.ranks]
         rooms = [machine.room for machine in machines]
         node_names = {room.name for room in rooms}

@@ -6,7 +6,7 @@ costs about as much as checking one node.
 
 from __future__ import annotations
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from functools import cache, reduce
 from itertools import accumulate
@@ -102,3 +102,35 @@ class RoomIndex:
             for taints, nodes in self._by_taints.items()
             if all(any(toleration.tolerates(taint) for toleration in tolerations) for taint in taints)
         )
+
+
+class Shortages:
+    """Tracks which nodes have too little left for a pod, while pods are added to them.
+
+    For each resource, it keeps a Fenwick tree over the amounts that the pods request. A node is entered at the first
+    amount that it lacks, and a query unites the entries up to its amount. Both take logarithmic time.
+    """
+
+    def __init__(self, pods: Iterable[Needs]) -> None:
+        self._amounts: dict[str, list[int]] = defaultdict(list)
+        for resource, amount in sorted({request for needs in pods for request in needs.requests}):
+            self._amounts[resource].append(amount)
+        self._trees = {resource: [0] * (len(amounts) + 1) for resource, amounts in self._amounts.items()}
+
+    def update(self, position: int, room: Room) -> None:
+        """Record what is left on a node. It must not be more than before."""
+        for resource in room.free.keys() & self._trees.keys():
+            tree, index = self._trees[resource], bisect_right(self._amounts[resource], room.free[resource]) + 1
+            while index < len(tree):
+                tree[index] |= 1 << position
+                index += index & -index
+
+    def lacking(self, needs: Needs) -> NodeSet:
+        """Return the recorded nodes that have too little of a resource for one of the pods."""
+        nodes = 0
+        for resource, amount in needs.requests:
+            index = bisect_right(self._amounts[resource], amount)
+            while index:
+                nodes |= self._trees[resource][index]
+                index &= index - 1
+        return nodes

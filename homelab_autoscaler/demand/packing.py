@@ -6,14 +6,14 @@ depend on which machines are requested, so the pods are packed in the same way a
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
-from itertools import combinations
+from itertools import chain, combinations
 from math import comb
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.demand.fit import why_full
-from homelab_autoscaler.demand.index import group_nodes, members, union
+from homelab_autoscaler.demand.index import Shortages, group_nodes, members, union
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -22,8 +22,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.choice import Machine
     from homelab_autoscaler.demand.fit import Room
     from homelab_autoscaler.demand.index import NodeSet, RoomIndex
-    from homelab_autoscaler.demand.needs import Needs
+    from homelab_autoscaler.demand.needs import HostPort, Needs
 
+_MAX_REPACKS: Final = 4
 _MAX_SETS: Final = 5000
 """How many sets of machines the search considers. That is all of them for up to 12 machines."""
 _MAX_STEPS: Final = 30_000
@@ -57,9 +58,9 @@ class Packing:
         """The machines that are requested or chosen."""
         return union(1 << position for position in self.rooms)
 
-    def copy(self) -> Packing:
-        """Return an independent copy."""
-        return Packing(dict(self.rooms), dict(self.machine_of))
+    def added_to(self, start: Packing) -> set[int]:
+        """Return the machines that have pods and are not in use in `start`."""
+        return set(self.machine_of.values()) - start.rooms.keys()
 
     def add(self, item: Item, position: int, room: Room) -> None:
         """Put a pod on a machine that has `room` left."""
@@ -68,7 +69,7 @@ class Packing:
 
 
 class Packer:
-    """Chooses machines within the limits of their pools. `ranks` has each machine's place in the order of preference."""
+    """Chooses machines within the limits of their pools. `ranks` has each machine's rank by preference."""
 
     def __init__(
         self, machines: Sequence[Machine], ranks: Sequence[int], index: RoomIndex, limits: Mapping[str, int]
@@ -87,47 +88,69 @@ class Packer:
         requested = {position: self._machines[position].room for position in members(self._requested)}
         start = self._first_fit(Packing(requested), pinned)
         self._wakeable &= ~union(1 << i for i, machine in enumerate(self._machines) if machine.pinned_only)
-        packing = self._first_fit(start.copy(), others)
-        self._use_cheaper_machines(packing, start)
+        largest = self._first_fit(self._with_machines(start, ()), others)
+        attempts = (
+            self._repack(start, others, added)
+            for added in (largest.added_to(start), self._cheaper_machines(largest, start))
+        )
+        packing = min(attempts, key=lambda attempt: (-len(attempt.machine_of), self._rank(attempt.added_to(start))))
         placed = [item for item in others if item in packing.machine_of]
-        return self._search(start, placed, packing.rooms.keys() - start.rooms.keys()) or packing
+        packing = self._search(start, placed, packing.added_to(start)) or packing
+        # A better packing may leave room, or a place in a pool, for more pods.
+        return self._first_fit(packing, [item for item in others if item not in packing.machine_of])
 
     def _first_fit(self, packing: Packing, items: Sequence[Item]) -> Packing:
         """Put each pod on a machine that is in use. If none has room, add the largest machine that the pod fits on."""
-        in_use = packing.in_use
-        full: dict[object, NodeSet] = {}  # The machines without room for pods of one size
+        in_use, shortages = packing.in_use, Shortages(item.needs for item in items)
+        for position, room in packing.rooms.items():
+            shortages.update(position, room)
+        ports_taken: dict[tuple[HostPort, ...], NodeSet] = defaultdict(int)
         for item in items:
-            size = item.needs.requests, item.needs.host_ports
-            for position in members(item.candidates & in_use & ~full.get(size, 0)):
-                if not why_full(item.needs, packing.rooms[position]):
-                    packing.add(item, position, packing.rooms[position])
+            options = item.candidates & ~shortages.lacking(item.needs) & ~ports_taken[item.needs.host_ports]
+            for position in chain(members(options & in_use), members(options & self._available(in_use))):
+                room = packing.rooms.get(position, self._machines[position].room)
+                if not why_full(item.needs, room):
+                    packing.add(item, position, room)
+                    shortages.update(position, packing.rooms[position])
+                    in_use |= 1 << position
                     break
-                full[size] = full.get(size, 0) | 1 << position
-            else:
-                for position in members(item.candidates & self._available(in_use)):
-                    if not why_full(item.needs, self._machines[position].room):
-                        packing.add(item, position, self._machines[position].room)
-                        in_use |= 1 << position
-                        break
+                ports_taken[item.needs.host_ports] |= 1 << position  # The resources were checked before.
         return packing
 
-    def _use_cheaper_machines(self, packing: Packing, start: Packing) -> None:
-        """Replace each added machine with the cheapest one that can take all of its pods."""
+    def _repack(self, start: Packing, items: Sequence[Item], added: set[int]) -> Packing:
+        """Pack the pods as the next call will, when these machines are booting. Add the machines that it would add."""
+        for _ in range(_MAX_REPACKS):
+            packing = self._first_fit(self._with_machines(start, added), items)
+            if packing.added_to(start) <= added:
+                break
+            added = packing.added_to(start)
+        for unused in packing.rooms.keys() - start.rooms.keys() - packing.added_to(start):
+            del packing.rooms[unused]
+        return packing
+
+    def _with_machines(self, start: Packing, added: Iterable[int]) -> Packing:
+        return Packing(
+            start.rooms | {position: self._machines[position].room for position in added}, dict(start.machine_of)
+        )
+
+    def _cheaper_machines(self, packing: Packing, start: Packing) -> set[int]:
+        """Return the added machines, each replaced with the cheapest one that can take all of its pods."""
         items_on: dict[int, list[Item]] = {}
         for item, position in packing.machine_of.items():
             if position not in start.rooms:
                 items_on.setdefault(position, []).append(item)
+        in_use = packing.in_use
         for current, items in items_on.items():
-            del packing.rooms[current]
-            options = self._available(packing.in_use) & self._index.with_free(_total_requests(items).items())
+            in_use &= ~(1 << current)
+            options = self._available(in_use) & self._index.with_free(_total_requests(items).items())
             for item in items:
                 options &= item.candidates
             cheapest_first = sorted(members(options), key=self._ranks.__getitem__)
             best = next(
                 i for i in cheapest_first if not any(why_full(item.needs, self._machines[i].room) for item in items)
             )
-            packing.rooms[best] = self._machines[best].room.with_pods(item.needs for item in items)
-            packing.machine_of |= dict.fromkeys(items, best)
+            in_use |= 1 << best
+        return set(members(in_use & ~start.in_use))
 
     def _search(self, start: Packing, items: Sequence[Item], chosen: set[int]) -> Packing | None:
         """Look for fewer or cheaper machines than `chosen` that can take all pods."""
@@ -137,13 +160,12 @@ class Packer:
         missing = demand - _total_free(start.rooms.values())
         for added in self._better_sets(useful, chosen):
             nodes = in_use | union(1 << position for position in added)
-            rooms = {position: self._machines[position].room for position in added}
             if (
                 all(nodes & candidates for candidates in candidate_sets)
-                and missing <= _total_free(rooms.values())
+                and missing <= _total_free(self._machines[position].room for position in added)
                 and min(self._places_left(nodes).values(), default=0) >= 0
             ):
-                packing = Packing(start.rooms | rooms, dict(start.machine_of))
+                packing = self._with_machines(start, added)
                 if self._place_all(packing, items, nodes):
                     return packing
             if self._steps_left <= 0:
@@ -152,16 +174,18 @@ class Packer:
 
     def _better_sets(self, positions: Sequence[int], chosen: set[int]) -> Iterator[tuple[int, ...]]:
         """Yield the sets of machines that are better than `chosen`, the best first."""
-
-        def rank(added: Collection[int]) -> tuple[int, Decimal | int, list[int]]:
-            return len(added), sum(self._machines[i].cost for i in added), sorted(self._ranks[i] for i in added)
-
-        sets_left, bar = _MAX_SETS, rank(chosen)
+        sets_left, bar = _MAX_SETS, self._rank(chosen)
         for size in range(len(chosen) + 1):
             sets_left -= comb(len(positions), size)
             if sets_left < 0:
                 return
-            yield from sorted((added for added in combinations(positions, size) if rank(added) < bar), key=rank)
+            yield from sorted(
+                (added for added in combinations(positions, size) if self._rank(added) < bar), key=self._rank
+            )
+
+    def _rank(self, added: Collection[int]) -> tuple[int, Decimal | int, list[int]]:
+        """Return the sort key of a set of machines: the fewest, then the cheapest, then the preferred ones."""
+        return len(added), sum(self._machines[i].cost for i in added), sorted(self._ranks[i] for i in added)
 
     def _place_all(self, packing: Packing, items: Sequence[Item], nodes: NodeSet) -> bool:
         """Place every pod on one of `nodes` by backtracking. Return False if that is impossible or takes too long."""
