@@ -179,6 +179,16 @@ class Settings(BaseModel):
     ups_poll: Seconds = 2.0
     """Interval for reading a UPS."""
 
+    # Wake on demand
+    wake_batch_window: Seconds = 0.5
+    """How long to collect pending pods before machines are woken."""
+    wake_settle_time: Seconds = 60.0
+    """Time for the scheduler to use a machine that has become ready."""
+    wake_backoff: Seconds = 1800.0
+    """First pause after a boot that pods did not use. It doubles each time."""
+    wake_backoff_max: Seconds = 43200.0
+    """Longest pause after boots that pods did not use."""
+
     # History
     max_transitions: Count = 32
     """Maximum entries in a slot's `status.recentTransitions`."""
@@ -257,6 +267,7 @@ _SECTION_BY_FIRST_FIELD: Final = {
     "power_off_wait": "Shutdown",
     "max_attempts": "Claims and schedules",
     "idle_resync": "Pools",
+    "wake_batch_window": "Wake on demand",
     "max_transitions": "History",
 }
 

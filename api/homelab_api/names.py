@@ -148,7 +148,10 @@ ANNOTATION_SHED_CLAIM: Final = f"{GROUP}/shed-claim"
 """On a slot, JSON: the claim that is created again after a power cut. Remove it to leave the machine off."""
 ANNOTATION_MAINTENANCE: Final = f"{GROUP}/maintenance"
 """JSON: since when the machine is off, and how its last maintenance wake ended."""
+ANNOTATION_WAKE_BACKOFF: Final = f"{GROUP}/wake-backoff"
+"""On a slot, JSON: the pods that have wasted boots, and when they may wake the machine again. Remove it to reset."""
 OPERATOR_ONLY_ANNOTATIONS: Final = (
+    ANNOTATION_WAKE_BACKOFF,
     ANNOTATION_SHED_CLAIM,
     ANNOTATION_MANUAL_REQUEST,
     ANNOTATION_REMEMBERED_NODE,
@@ -175,6 +178,8 @@ ANNOTATION_PAUSED_TIMERS: Final = f"{GROUP}/paused-timers"
 """JSON: until when the claim's timers are paused, and how much of its startup time was left."""
 ANNOTATION_HANDOVER: Final = f"{GROUP}/handover-from"
 """On a claim from a handover or a renewal: the UID of the active claim that it replaces, or empty if none."""
+ANNOTATION_WAKE_TEMPLATES: Final = f"{GROUP}/wake-templates"
+"""The pod templates for which the machine was woken, as `<namespace>/<digest>` separated by commas."""
 ANNOTATION_REQUEST_ID: Final = f"{GROUP}/request-id"
 """Random ID set by the creator, to recognize its own claim among claims of the same name after a lost response."""
 

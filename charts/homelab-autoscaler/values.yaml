@@ -22,6 +22,12 @@ nodes:
   # Let a slot with `allowControlPlane: true` manage a control plane node or the operator's own node.
   allowControlPlane: false
 
+wakeOnDemand:
+  # Namespaces whose pending pods may wake machines. Empty allows all namespaces.
+  namespaces: []
+  # Pending pods with a lower priority wake no machine.
+  priorityCutoff: -10
+
 wakeOnLan:
   # Allow Wake-on-LAN for the machines in `pools.namespace`. The Jobs that send the packet use `hostNetwork`.
   enabled: false

@@ -680,6 +680,11 @@ spec:
   - name: after
     expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
   validations:
+  - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff''
+      in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim''
       in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from

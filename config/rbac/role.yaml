@@ -49,6 +49,7 @@ rules:
   verbs:
   - delete
   - list
+  - watch
 - apiGroups:
   - apiextensions.k8s.io
   resources:
@@ -67,6 +68,7 @@ rules:
   - ''
   resources:
   - pods/eviction
+  - events
   verbs:
   - create
 - apiGroups:
@@ -81,6 +83,7 @@ rules:
   - persistentvolumes
   verbs:
   - list
+  - watch
 - apiGroups:
   - storage.k8s.io
   resources:
@@ -93,6 +96,22 @@ rules:
   - persistentvolumeclaims
   verbs:
   - get
+  - list
+  - watch
+- apiGroups:
+  - storage.k8s.io
+  resources:
+  - storageclasses
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - apps
+  resources:
+  - daemonsets
+  verbs:
+  - list
+  - watch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
+from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
 from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.policies.operator_nodes import NODES_POLICY
@@ -94,6 +95,11 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
             mountPath=_PROMETHEUS_DIR + "/{{ $name }}", readOnly=True
         ),
         f"{_POD} volumes ++": _for_each_prometheus_secret(secret=_OPTIONAL_SECRET),
+        f"{_CONTAINER} args +wake": InAction("range .Values.wakeOnDemand.namespaces", "--wake-namespace={{ . }}"),
+        f"{_CONTAINER} args +cutoff": InAction(
+            f"if ne (int .Values.wakeOnDemand.priorityCutoff) {DEFAULT_PRIORITY_CUTOFF}",
+            "--wake-priority-cutoff={{ int .Values.wakeOnDemand.priorityCutoff }}",
+        ),
         f"{_CONTAINER} args +ups": InAction(
             _EACH_UPS, "--ups-server={{ $server.address }}{{ with $server.secretName }}=" + _UPS_DIR + "{{ end }}"
         ),

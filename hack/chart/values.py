@@ -6,8 +6,10 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from homelab_api.v2alpha1 import GroupSpec
+from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_api.v2alpha1.ups import NUT_ADDRESS_PATTERN
 from homelab_autoscaler.cli.manager.prometheus import URL_PATTERN
+from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
 
@@ -93,6 +95,15 @@ VALUES = (
         "nodes.allowControlPlane",
         False,
         "Let a slot with `allowControlPlane: true` manage a control plane node or the operator's own node.",
+    ),
+    ChartValue(
+        "wakeOnDemand.namespaces",
+        [],
+        "Namespaces whose pending pods may wake machines. Empty allows all namespaces.",
+        {"items": _NAME, "maxItems": MAX_WAKE_NAMESPACES},
+    ),
+    ChartValue(
+        "wakeOnDemand.priorityCutoff", DEFAULT_PRIORITY_CUTOFF, "Pending pods with a lower priority wake no machine."
     ),
     ChartValue(
         "wakeOnLan.enabled",

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim.attempts import is_exhausted
-from homelab_autoscaler.phase import has_foreign_cordon, observed_power
+from homelab_autoscaler.claim.transitions import can_hand_over
+from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut
@@ -45,6 +46,10 @@ class ObstacleKind(StrEnum):
     KUBELET_ALIVE = "speaks"
     JOB_RUNNING = "job"
     SHUTDOWN_PENDING = "owed"
+
+
+IGNORED_IN_TAKEOVER: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
+"""The obstacles that do not apply to a claim that takes over a running machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +129,14 @@ def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
         yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
     elif ShedRecord.read(inputs.slot) is not None:
         yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
+
+
+def can_take_over(inputs: AvailabilityInput) -> bool:
+    """Return whether a new claim may replace the slot's claim, and the machine would then accept pods at once."""
+    active = [claim for claim in inputs.claims if claim.active]
+    if inputs.group is None or not active or not all(map(can_hand_over, active)):
+        return False
+    return unusable_reason(inputs.node, inputs.group.spec.node_readiness_taints, ignore_own_cordon=True) is None
 
 
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:

@@ -158,6 +158,8 @@ def source_of(claim: NodeClaim) -> ClaimSource:
 def describe_requester(claim: NodeClaim) -> str:
     """Return who requested the machine, as in "requested by a schedule". A user's `requestedBy` is not verified."""
     source, name = source_of(claim), claim.spec.requested_by
+    if name and source is WAKE_ON_DEMAND:
+        return sanitize_message(name)
     if name and name != AUTOSCALER.requested_by and source in {AUTOSCALER, MANUAL}:
         return f"{MANUAL.description} ({sanitize_message(name)})"
     return source.description

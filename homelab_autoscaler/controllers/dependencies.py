@@ -13,6 +13,7 @@ from homelab_autoscaler.controllers.api_denials import DenialReporter, DenialRep
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
 from homelab_autoscaler.controllers.workloads import Workloads
+from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
@@ -50,6 +51,7 @@ class ControllerOptions(LifecycleOptions):
         autoscaler_calls: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
         startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
             Cluster Autoscaler's `--startup-taint` flags, and "" otherwise. None if the flags are unknown.
+        wake_trigger: Which pending pods may wake a machine.
         prometheus_servers: The servers that PrometheusSpotSchedules may query, by name.
         ups_reader: Reads the UPS of each pool. Without one, every UPS is unreachable.
     """
@@ -62,6 +64,7 @@ class ControllerOptions(LifecycleOptions):
     agent_namespace: str = names.AGENT_NAMESPACE
     autoscaler_calls: AutoscalerCallTracker | None = None
     startup_taint_warning: Callable[[Group], str] | None = None
+    wake_trigger: Trigger = field(default_factory=Trigger)
     prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
     ups_reader: UpsReader | None = None
 
@@ -81,6 +84,7 @@ class ControllerDependencies(Dependencies):
         schedule_states: Evaluates a schedule, for example whether its window is open, and caches the result.
         mappers: Functions that map a watch event to the objects to reconcile.
         claim_factory: Creates and releases claims.
+        enqueue_slot: Requests a reconcile of a slot. The slot controller's `setup` sets it.
         workloads: The cached pods and volumes, while wake on demand is in use.
         slot_conditions: Writes single conditions of a slot, outside the slot controller's status update.
         returned_machine_restorer: Lets a machine rejoin its pool when its reclaim ends.
@@ -115,6 +119,7 @@ class ControllerDependencies(Dependencies):
         self.reclaims = self.cache.lister(NodeReclaim)
         identity_tracker = IdentityChangeTracker(self.identity_checker, self.slots_for_node)
         self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, identity_tracker)
+        self.enqueue_slot: Callable[[Request], None] = lambda _: None
         self.workloads = Workloads(self.cache, self.clock, settings.retry_interval)
         self.claim_factory = ClaimFactory(client, self.clock, settings, self.groups.get)
         self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)

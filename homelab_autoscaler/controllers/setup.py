@@ -16,6 +16,7 @@ from homelab_autoscaler.controllers import (
     schedule,
     shipped_schedules,
     ups,
+    wake,
 )
 from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
@@ -74,6 +75,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     ups.setup(manager, deps)
     schedule.setup(manager, deps)
     shipped_schedules.setup(manager, deps)
+    wake.setup(manager, deps)
     if not options.dry_run:
         node_memory.setup(manager, deps)
         reclaim_controller.setup(manager, deps)

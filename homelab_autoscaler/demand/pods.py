@@ -6,6 +6,8 @@ completely has `needs.problem` set, so it fits nowhere: it wakes no machine, and
 
 from __future__ import annotations
 
+import hashlib
+import sys
 from datetime import datetime  # noqa: TC003 - for pydantic
 from functools import lru_cache
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self
@@ -45,6 +47,9 @@ class PodState(NamedTuple):
         scheduler_message: The shortened message of that condition.
         local_volume: The name of a `hostPath` or disk-backed `emptyDir` volume that is not marked as safe, or "".
         pvc_names: The pod's PersistentVolumeClaims, including those of ephemeral volumes.
+        template: A digest that is the same for the replicas of a workload and for the runs of a CronJob.
+        scheduled_at: When the pod was bound to its node, or None.
+        has_restarted: Whether a container has been restarted.
     """
 
     node_name: str = ""
@@ -57,6 +62,9 @@ class PodState(NamedTuple):
     scheduler_message: str = ""
     local_volume: str = ""
     pvc_names: tuple[str, ...] = ()
+    template: str = ""
+    scheduled_at: datetime | None = None
+    has_restarted: bool = False
 
 
 class _Summary(KubeObject):
@@ -182,4 +190,17 @@ def _state_of(pod: PodManifest) -> PodState:
         scheduler_message=abbreviate(message, _MAX_TEXT_LENGTH),
         local_volume=next((name for name in local_volumes if name not in safe_volumes), ""),
         pvc_names=tuple(pvc_names(pod.name, spec.volumes)),
+        template=_template_digest(spec),
+        scheduled_at=(scheduled and scheduled.last_transition_time) or pod.metadata.creation_timestamp
+        if spec.node_name
+        else None,
+        has_restarted=any(
+            entry.restart_count for entry in (*pod.status.container_statuses, *pod.status.init_container_statuses)
+        ),
     )
+
+
+def _template_digest(spec: SchedulingSpec) -> str:
+    # Kubernetes gives the volume of the ServiceAccount token a random name.
+    text = spec.model_dump_json(exclude={"node_name": True, "volumes": {"__all__": {"name"}}})
+    return sys.intern(hashlib.sha256(text.encode()).hexdigest()[:12])

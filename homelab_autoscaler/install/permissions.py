@@ -186,8 +186,8 @@ MANAGER_PERMISSIONS: Final = (
         PermissionScope.CLUSTER,
         "",
         "pods",
-        ("delete", "list"),
-        "drain timeout; leftover pods of finished Jobs; state of the agents",
+        ("delete", "list", "watch"),
+        "drain timeout; leftover pods of finished Jobs; state of the agents; wake on demand",
     ),
     Permission(
         PermissionScope.CLUSTER,
@@ -209,13 +209,26 @@ MANAGER_PERMISSIONS: Final = (
         ("list",),
         "check attached volumes before a shutdown",
     ),
-    Permission(PermissionScope.CLUSTER, "", "persistentvolumes", ("list",), "keep a Node that a volume is pinned to"),
+    Permission(
+        PermissionScope.CLUSTER,
+        "",
+        "persistentvolumes",
+        ("list", "watch"),
+        "keep a Node that a volume is pinned to; wake on demand",
+    ),
     Permission(
         PermissionScope.CLUSTER, "storage.k8s.io", "csinodes", ("get",), "keep a Node with a node-local storage driver"
     ),
     Permission(
-        PermissionScope.CLUSTER, "", "persistentvolumeclaims", ("get",), "find volumes of pods that stay on the node"
+        PermissionScope.CLUSTER,
+        "",
+        "persistentvolumeclaims",
+        ("get", "list", "watch"),
+        "find volumes of pods that stay on the node; wake on demand",
     ),
+    Permission(PermissionScope.CLUSTER, "storage.k8s.io", "storageclasses", ("list", "watch"), "wake on demand"),
+    Permission(PermissionScope.CLUSTER, "apps", "daemonsets", ("list", "watch"), "wake on demand"),
+    Permission(PermissionScope.CLUSTER, "", "events", ("create",), "events of pending pods"),
 )
 
 AGENT_PERMISSIONS: Final = (

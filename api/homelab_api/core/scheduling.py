@@ -33,6 +33,9 @@ class Container(KubeModel):
     """A container. An init container with the restart policy `Always` is a sidecar."""
 
     name: str = ""
+    image: str = ""
+    command: tuple[str, ...] = ()
+    args: tuple[str, ...] = ()
     resources: Resources = Resources()
     ports: tuple[ContainerPort, ...] = ()
     restart_policy: str = ""
@@ -130,6 +133,7 @@ class ContainerAllocation(KubeModel):
     name: str = ""
     resources: Resources = Resources()
     allocated_resources: dict[str, str] = Field(default_factory=dict)
+    restart_count: int = 0
 
 
 class SchedulingStatus(KubeModel):

@@ -3,7 +3,7 @@
 Start reading with the modules `node` and `nodeclaim`. The terms are defined in docs/reference/glossary.md.
 """
 
-from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand
+from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand, WakeOnDemandStatus
 from homelab_api.v2alpha1.enums import (
     STARTUP_FAILURE_REASONS,
     Call,
@@ -103,5 +103,6 @@ __all__ = [
     "Volume",
     "WakeFor",
     "WakeOnDemand",
+    "WakeOnDemandStatus",
     "Watts",
 ]

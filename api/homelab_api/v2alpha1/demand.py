@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from datetime import timedelta
 from enum import StrEnum
-from typing import Annotated
+from typing import Annotated, Final
 
 from homelab_api.meta import Duration, KubeModel
-from homelab_api.schema import POSITIVE_DURATION, max_duration
+from homelab_api.schema import POSITIVE_DURATION, Bounds, ListType, max_duration
 
 
 class WakeFor(StrEnum):
@@ -26,3 +26,19 @@ class WakeOnDemand(KubeModel):
     """`All` replaces Cluster Autoscaler for this pool. `Pinned` wakes only for pods that are tied to one machine."""
     idle_timeout: Annotated[Duration, POSITIVE_DURATION, max_duration("720h")] = timedelta(minutes=10)
     """How long no pod must need a machine before it is powered off."""
+
+
+MAX_WAKE_NAMESPACES: Final = 256
+
+
+class WakeOnDemandStatus(KubeModel):
+    """The installation's limits on wake on demand, and the pods that it cannot serve."""
+
+    namespaces: Annotated[
+        list[Annotated[str, Bounds(max_length=63)]] | None, ListType("atomic"), Bounds(max_items=MAX_WAKE_NAMESPACES)
+    ] = None
+    """The namespaces whose pods may wake machines. Absent if all may."""
+    priority_cutoff: int | None = None
+    """Pods with a lower priority wake no machine."""
+    unserved_pods: int | None = None
+    """Number of pending pods that no machine of any pool can take. Absent while pods cannot be watched."""

@@ -305,6 +305,7 @@ class GroupCondition(ConditionType):
     NO_CAPACITY = "NoCapacity", Polarity.PROBLEM_IF_TRUE
     INVALID_MAINTENANCE = "InvalidMaintenance", Polarity.PROBLEM_IF_TRUE
     STARTUP_TAINT_UNKNOWN = "StartupTaintUnknown", Polarity.PROBLEM_IF_TRUE
+    WAKE_ON_DEMAND_READY = "WakeOnDemandReady", Polarity.PROBLEM_UNLESS_TRUE
     AUTOSCALER_CONNECTED = "AutoscalerConnected", Polarity.NEUTRAL
     FROZEN = "Frozen", Polarity.NOTICE_IF_TRUE, "FreezeUnreadable", "NewerSchema"
     POWER_CUT = "PowerCut", Polarity.NOTICE_IF_TRUE

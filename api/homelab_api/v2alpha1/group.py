@@ -23,7 +23,7 @@ from homelab_api.schema import (
     Quantities,
     max_duration,
 )
-from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand
+from homelab_api.v2alpha1.demand import WakeFor, WakeOnDemand, WakeOnDemandStatus
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, ManagerOutage, Tariff
 from homelab_api.v2alpha1.enums import GroupHealth, NodeObjects
 from homelab_api.v2alpha1.maintenance import Maintenance
@@ -174,6 +174,8 @@ class GroupStatus(KubeModel):
         None
     )
     """Recent periods when the operator was not running. The energy report counts them as unknown."""
+    wake_on_demand: WakeOnDemandStatus | None = None
+    """State of wake on demand, if `spec.wakeOnDemand` is set."""
     ups: UpsStatus | None = None
     """State of the UPS, if `spec.ups` is set."""
     conditions: Conditions = Field(default_factory=list)

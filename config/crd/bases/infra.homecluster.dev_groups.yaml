@@ -731,6 +731,27 @@ spec:
                   - until
                 x-kubernetes-list-type: atomic
                 maxItems: 32
+              wakeOnDemand:
+                description: State of wake on demand, if `spec.wakeOnDemand` is set.
+                type: object
+                properties:
+                  namespaces:
+                    description: The namespaces whose pods may wake machines. Absent if all may.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 63
+                    x-kubernetes-list-type: atomic
+                    maxItems: 256
+                  priorityCutoff:
+                    description: Pods with a lower priority wake no machine.
+                    type: integer
+                    format: int64
+                  unservedPods:
+                    description: Number of pending pods that no machine of any pool can take. Absent while pods
+                      cannot be watched.
+                    type: integer
+                    format: int64
               ups:
                 description: State of the UPS, if `spec.ups` is set.
                 type: object

@@ -21,6 +21,7 @@ from homelab_autoscaler.cli.manager.ups import parse_ups_servers
 from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags
 from homelab_autoscaler.cli.settings_flags import with_settings_flags
+from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
 from homelab_autoscaler.notifications.notification import NotificationFormat
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
@@ -108,6 +109,19 @@ def manager(
             rich_help_panel=_API,
         ),
     ] = False,
+    wake_namespace: Annotated[
+        list[str] | None,
+        _flag(
+            _API,
+            "NAME",
+            "Namespaces whose pods may wake machines. Repeatable. Helm value: `wakeOnDemand.namespaces`.",
+            show_default="all",
+        ),
+    ] = None,
+    wake_priority_cutoff: Annotated[
+        int,
+        _flag(_API, "NUMBER", "Pods with a lower priority wake no machine. Helm value: `wakeOnDemand.priorityCutoff`."),
+    ] = DEFAULT_PRIORITY_CUTOFF,
     leader_elect: Annotated[bool, _flag(_ELECTION, None, "Use leader election.")] = True,
     lease_name: Annotated[str, _flag(_ELECTION, "NAME", "The name of the Lease.")] = "homelab-autoscaler",
     lease_duration: Annotated[
@@ -304,6 +318,8 @@ def manager(
             driver_image=driver_image,
             own_node=own_node,
             allow_control_plane=allow_control_plane,
+            wake_namespaces=tuple(wake_namespace or ()),
+            wake_priority_cutoff=wake_priority_cutoff,
             autoscaler=autoscaler,
             workers=workers,
             cluster_api=cluster_api,

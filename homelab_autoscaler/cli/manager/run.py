@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -9,6 +10,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group
+from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_autoscaler import package_version
 from homelab_autoscaler.cli.connection import check_cluster, cluster_config, parse_autoscaler_flag
 from homelab_autoscaler.cli.errors import CommandError, UsageError
@@ -21,6 +23,7 @@ from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.time_flags import parse_seconds
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.setup import setup_controllers
+from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF, Trigger
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.monitoring.setup import add_machine_metrics
 from homelab_autoscaler.notifications.certificate_expiry import CertificateExpiryMonitor
@@ -100,12 +103,27 @@ class ManagerFlags:
     time_factor: float
     workload_clusters: bool = False
     allow_control_plane: bool = False
+    wake_namespaces: tuple[str, ...] = ()
+    wake_priority_cutoff: int = DEFAULT_PRIORITY_CUTOFF
     autoscaler: str = ""
     dry_run: bool = False
     notifications: NotificationFlags = field(default_factory=NotificationFlags)
     prometheus_servers: Mapping[str, PrometheusServer] = field(default_factory=dict)
     ups_servers: Sequence[AllowedServer] = ()
     settings: Mapping[str, str | None] = field(default_factory=dict)
+
+
+def _check_wake_namespaces(namespaces: tuple[str, ...]) -> None:
+    flag = "--wake-namespace (Helm value wakeOnDemand.namespaces)"
+    if len(namespaces) > MAX_WAKE_NAMESPACES:
+        raise UsageError(
+            f"{flag} has {len(namespaces)} values. List at most {MAX_WAKE_NAMESPACES}, or none to allow all"
+        )
+    for namespace in namespaces:
+        if not re.fullmatch(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", namespace):
+            raise UsageError(
+                f'{flag}: "{namespace}" is not a namespace name. Give each name separately, without wildcards'
+            )
 
 
 def run_operator(flags: ManagerFlags) -> None:
@@ -117,6 +135,7 @@ def run_operator(flags: ManagerFlags) -> None:
             failed.
     """
     settings = read_settings(flags.settings, flags.time_factor)
+    _check_wake_namespaces(flags.wake_namespaces)
     config = cluster_config(flags.kubeconfig, flags.context)
     default_namespace = config.namespace or "default"
     pools_namespace = None if flags.all_namespaces else (flags.namespace or default_namespace)
@@ -189,6 +208,7 @@ def _build_manager(
         own_pod=leader_label.pod,
         allowed_nodes=flags.webhook.nodes,
         allow_control_plane=flags.allow_control_plane,
+        wake_trigger=Trigger(flags.wake_namespaces, flags.wake_priority_cutoff),
         workers=flags.workers,
         cluster_api=flags.cluster_api,
         prometheus_servers=flags.prometheus_servers,

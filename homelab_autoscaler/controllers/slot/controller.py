@@ -179,7 +179,7 @@ def _with_fallback_group(snapshot: SlotSnapshot) -> SlotSnapshot:
 def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> None:
     """Register the slot controller with the manager."""
     mappers, namespace = deps.mappers, deps.options.namespace
-    (
+    controller = (
         ControllerBuilder(manager, "slot")
         .for_(Node, namespace=namespace)
         .watches(Node, mappers.slots_with_same_device, namespace=namespace, in_informer_thread=True)
@@ -193,3 +193,4 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(SlotReconciler(deps, monitor), "slot", slot_denial_key))
     )
+    deps.enqueue_slot = controller.enqueue

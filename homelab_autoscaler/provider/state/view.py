@@ -11,12 +11,16 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, PowerState, Reason
-from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
+from homelab_autoscaler.claim.availability import (
+    IGNORED_IN_TAKEOVER,
+    AvailabilityInput,
+    can_take_over,
+    find_obstacles,
+)
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.claim.transitions import can_hand_over
-from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, observed_power, unusable_reason
+from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, observed_power
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.slot.device_conflicts import find_lost_device
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
@@ -39,7 +43,6 @@ BOOT_FAILURE_REASONS: Final = STARTUP_FAILURE_REASONS | {
     Reason.SLOT_LOCKED,
 }
 """Reasons that mean the machine failed to boot. They are reported so that the autoscaler tries another group."""
-_IGNORED_IN_HANDOVER: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
 
 
 class InstanceState(IntEnum):
@@ -193,7 +196,7 @@ def build_view(
         failed_boots.extend((slot, claim) for claim in claims if is_unacknowledged_boot_failure(claim))
         availability = availability_input(index, slot, claims)
         schedules = index.schedules_of(key_of(slot))
-        is_handover = _can_take_over(availability, group)
+        is_handover = can_take_over(availability)
         reason = (
             _unavailable_reason(availability, schedules, now, settings, schedule_evaluator, is_handover=is_handover)
             or freeze_message
@@ -242,14 +245,6 @@ def _instances_by_id(
     return instances
 
 
-def _can_take_over(availability: AvailabilityInput, group: Group) -> bool:
-    """Return whether the machine is draining, and would accept pods again as soon as a new claim aborts the drain."""
-    active = [claim for claim in availability.claims if claim.active]
-    if not active or not all(map(can_hand_over, active)):
-        return False
-    return unusable_reason(availability.node, group.spec.node_readiness_taints, ignore_own_cordon=True) is None
-
-
 def _unavailable_reason(
     availability: AvailabilityInput,
     schedules: Sequence[ScheduledMachine],
@@ -261,7 +256,7 @@ def _unavailable_reason(
 ) -> str | None:
     """Return the first reason why the slot cannot be claimed, or None if it is free."""
     for obstacle in find_obstacles(availability, now, settings):
-        if not (is_handover and obstacle.kind in _IGNORED_IN_HANDOVER):
+        if not (is_handover and obstacle.kind in IGNORED_IN_TAKEOVER):
             return obstacle.message
     closed = schedule_evaluator.find_closed(schedules, now)
     return closed.message if closed is not None else None

@@ -91,6 +91,7 @@ class RecordedEvent:
     reason: str
     message: str
     at: datetime
+    once: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -104,6 +104,7 @@ class EventRecorder:
         *,
         dedupe: Sequence[str] | None = None,
         dedupe_window: float = DEDUPE_WINDOW,
+        once: str | None = None,
     ) -> None:
         """Record an event for an object.
 
@@ -116,6 +117,8 @@ class EventRecorder:
                 if one with the same key was recorded within `dedupe_window`. `DEDUPE_BY_REASON` adds no values. None
                 disables deduplication.
             dedupe_window: The deduplication window in seconds.
+            once: Store only one Event for this value, the object and the reason, even across restarts. The Event's name
+                is derived from them, so the API server rejects a repeat for as long as it keeps the first.
         """
         reference = ObjectReference(
             api_version=obj.resource.api_version,
@@ -125,7 +128,7 @@ class EventRecorder:
             uid=obj.uid or None,
             resource_version=obj.metadata.resource_version or None,
         )
-        event = RecordedEvent(reference, type_, reason, message[:MESSAGE_LIMIT], self._clock.now())
+        event = RecordedEvent(reference, type_, reason, message[:MESSAGE_LIMIT], self._clock.now(), once)
         with self._condition:
             if self._closed:
                 return
@@ -208,7 +211,8 @@ class EventRecorder:
                 is_expected = error.reason in {"AlreadyExists", "NotFound"} or "being terminated" in error.message
                 log = _log.debug if is_expected else _log.warning
                 log("API server rejected event", reason=event.reason, error=str(error))
-                self._report_dropped("refused", event)
+                if event.once is None or error.reason != "AlreadyExists":
+                    self._report_dropped("refused", event)
                 return
             except Exception:  # noqa: BLE001 - a bug in a sink must not end the recorder
                 _log.exception("dropping event after an unexpected error", reason=event.reason)

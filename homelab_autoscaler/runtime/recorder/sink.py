@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from typing import TYPE_CHECKING
 
 from homelab_api.meta import JsonObject, format_time
@@ -17,8 +18,6 @@ from homelab_autoscaler.runtime.recorder.model import CoreEvent, ObjectReference
 from homelab_autoscaler.runtime.recorder.recorder import EventSink
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
 
@@ -33,13 +32,17 @@ def _namespace(reference: ObjectReference) -> str:
 
 
 class _EventNamer:
-    """Generates unique Event names of the form `<object name>.<nanoseconds in hex>`."""
+    """Generates Event names of the form `<object name>.<nanoseconds in hex>`, or with a digest for `once`."""
 
     def __init__(self) -> None:
         self._last_suffix = 0
 
-    def next(self, reference: ObjectReference, at: datetime) -> str:
-        nanoseconds = int(at.timestamp() * 1_000_000) * 1000
+    def next(self, event: RecordedEvent) -> str:
+        reference = event.reference
+        if event.once is not None:
+            digest = hashlib.sha256(f"{reference.uid}/{event.reason}/{event.once}".encode()).hexdigest()
+            return f"{reference.name[:_MAX_NAME_PREFIX]}.{digest[:16]}"
+        nanoseconds = int(event.at.timestamp() * 1_000_000) * 1000
         self._last_suffix = max(self._last_suffix + 1, nanoseconds)
         return f"{reference.name[:_MAX_NAME_PREFIX]}.{self._last_suffix:x}"
 
@@ -97,7 +100,7 @@ class CoreSink(EventSink):
                 result = self._correlator.restart(result, event)
             else:
                 return True
-        name = self._names.next(event.reference, event.at)
+        name = self._names.next(event)
         body: JsonObject = {
             "apiVersion": "v1",
             "kind": "Event",

@@ -56,6 +56,7 @@ class RecordedEvent:
     type: str
     reason: str
     message: str
+    once: tuple[str, ...] | None = None
 
 
 @dataclass
@@ -92,13 +93,19 @@ class FakeEventRecorder:
         *,
         dedupe: Sequence[str] | None = None,
         dedupe_window: float = DEDUPE_WINDOW,
+        once: str | None = None,
     ) -> None:
+        once_key = None if once is None else (obj.uid, reason, once)
+        if once_key is not None and any(event.once == once_key for event in self._events):
+            return
         if dedupe is not None:
             key, now = (obj.uid, type_, reason, *dedupe), self._clock.monotonic()
             if now - self._last.get(key, -dedupe_window) < dedupe_window:
                 return
             self._last[key] = now
-        self._events.append(RecordedEvent(self._clock.now(), type(obj).__name__, obj.name, type_, reason, message))
+        self._events.append(
+            RecordedEvent(self._clock.now(), type(obj).__name__, obj.name, type_, reason, message, once_key)
+        )
 
 
 @dataclass

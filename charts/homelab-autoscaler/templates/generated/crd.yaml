@@ -747,6 +747,26 @@ spec:
                       maxLength: 64
                       type: string
                   type: object
+                wakeOnDemand:
+                  description: 'State of wake on demand, if `spec.wakeOnDemand` is set.'
+                  properties:
+                    namespaces:
+                      description: 'The namespaces whose pods may wake machines. Absent if all may.'
+                      items:
+                        maxLength: 63
+                        type: string
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    priorityCutoff:
+                      description: 'Pods with a lower priority wake no machine.'
+                      format: int64
+                      type: integer
+                    unservedPods:
+                      description: 'Number of pending pods that no machine of any pool can take. Absent while pods cannot be watched.'
+                      format: int64
+                      type: integer
+                  type: object
               type: object
           required:
             - spec

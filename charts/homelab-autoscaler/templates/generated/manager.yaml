@@ -106,6 +106,12 @@ spec:
             {{- if .Values.prometheusSchedules.servers }}
             - --prometheus-credentials=/etc/prometheus-servers
             {{- end }}
+            {{- range .Values.wakeOnDemand.namespaces }}
+            - '--wake-namespace={{ . }}'
+            {{- end }}
+            {{- if ne (int .Values.wakeOnDemand.priorityCutoff) -10 }}
+            - '--wake-priority-cutoff={{ int .Values.wakeOnDemand.priorityCutoff }}'
+            {{- end }}
             {{- range $index, $server := .Values.ups.servers }}
             - '--ups-server={{ $server.address }}{{ with $server.secretName }}=/etc/ups-servers/{{ $index }}/{{ . }}{{ end }}'
             {{- end }}

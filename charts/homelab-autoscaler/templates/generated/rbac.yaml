@@ -175,6 +175,7 @@ rules:
     verbs:
       - delete
       - list
+      - watch
   - apiGroups:
       - apiextensions.k8s.io
     resourceNames:
@@ -193,6 +194,7 @@ rules:
       - ''
     resources:
       - pods/eviction
+      - events
     verbs:
       - create
   - apiGroups:
@@ -207,6 +209,7 @@ rules:
       - persistentvolumes
     verbs:
       - list
+      - watch
   - apiGroups:
       - storage.k8s.io
     resources:
@@ -219,6 +222,22 @@ rules:
       - persistentvolumeclaims
     verbs:
       - get
+      - list
+      - watch
+  - apiGroups:
+      - storage.k8s.io
+    resources:
+      - storageclasses
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - apps
+    resources:
+      - daemonsets
+    verbs:
+      - list
+      - watch
 {{- end }}
 {{- if .Values.rbac.create }}
 ---
@@ -1697,6 +1716,9 @@ spec:
           - nodes
         scope: '*'
   validations:
+    - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff'' in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim'' in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden

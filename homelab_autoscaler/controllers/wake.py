@@ -1,0 +1,277 @@
+"""The controller that claims machines for pending pods. `demand/plan.py` makes the decisions.
+
+One request covers all pools, so that pools never wake a machine each for the same pod.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import structlog
+
+from homelab_api import names
+from homelab_api.conditions import merge_conditions, new_condition, without_conditions
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason, WakeOnDemandStatus
+from homelab_autoscaler.claim.create import SlotUnavailableError
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.demand import events
+from homelab_autoscaler.demand.backoff import WakeRecord, template_key
+from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
+from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, counts_towards_size, min_size_request
+from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
+from homelab_autoscaler.lifecycle.events import DRY_RUN
+from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.runtime import (
+    ApiError,
+    ControllerBuilder,
+    ForbiddenError,
+    Manager,
+    NotFoundError,
+    Request,
+    Result,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from homelab_api.meta import Condition, JsonObject, KubeObject
+    from homelab_autoscaler.claim.create import ClaimRequest
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+log = structlog.get_logger(__name__)
+
+_REQUEST: Final = Request("", "all-pools")
+_SYNC_POLL_SECONDS: Final = 0.1
+_MAX_EVENTS_PER_BATCH: Final = 10
+"""Keeps a flood of pending pods from filling the event queue, which all controllers share."""
+_WATCHING: Final = new_condition(GroupCondition.WAKE_ON_DEMAND_READY, True, "Watching")
+
+
+class _PodEvent(NamedTuple):
+    """An event for a pod. It is recorded once for each pod, reason and subject."""
+
+    pod: PodSummary
+    reason: str
+    subject: str
+    message: str
+
+    @property
+    def key(self) -> tuple[str, str, str]:
+        return self.pod.uid, self.reason, self.subject
+
+
+class WakeReconciler:
+    """Runs the workload watches while they are needed, and carries out the plan of wake on demand."""
+
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
+        self._has_view = False
+        self._batch_ends_at: float | None = None
+        self._recorded: set[tuple[str, str, str]] = set()
+        self._planned: dict[str, ClaimRequest] = {}
+        """In a dry run, the claims that would be created, by the `key_of` their slots."""
+        self._templates: set[str] | None = None
+        """The templates whose pods affect the plan. None during a reconcile, when any pod may."""
+
+    def is_relevant(self, obj: KubeObject | None) -> bool:
+        """Return whether a change of a workload object may change the plan. The watches' threads call this."""
+        templates = self._templates
+        if not isinstance(obj, PodSummary) or templates is None:
+            return True
+        return obj.state.unschedulable_since is not None or template_key(obj) in templates
+
+    def planned_request(self, snapshot: SlotSnapshot, /, *, uncached: bool) -> ClaimRequest | None:
+        """Return the claim that a dry run would create for the slot. This is a `SuccessorLookup`."""
+        del uncached
+        return self._planned.get(key_of(snapshot.slot))
+
+    def reconcile(self, _request: Request) -> Result:
+        """Store the backoffs, then cancel and create claims, then report.
+
+        The backoffs come first, so that no machine is woken while its wasted boots cannot be counted. Each later write
+        is planned again from the stored objects, so a crash between two writes loses nothing.
+        """
+        deps, self._templates = self._deps, None
+        if not self._is_in_use():
+            deps.workloads.stop()
+            self._has_view = False
+            self._predict(WakePlan())
+            self._write_status(None, None)
+            return Result()
+        deps.workloads.start()
+        view = deps.workloads.view()
+        if view is None:
+            return self._wait_for_view()
+        if not self._has_view:
+            self._has_view = True
+            deps.workloads.notify(None)
+        planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now())
+        plan = planner.plan()
+        if deps.options.dry_run:
+            self._predict(plan)
+        else:
+            self._store_records(view, planner.records)
+            for claim in plan.cancels:
+                deps.claim_factory.release(claim, Reason.IDLE, only_pending=True)
+        delays = [deps.settings.idle_resync, *self._run_batch(plan)]
+        pending = (pod for pod in view.pods_on("") if pod.state.unschedulable_since)
+        self._templates = {*map(template_key, pending), *(key for r in planner.records.values() for key in r.outcomes)}
+        if planner.recheck_at is not None:
+            delays.append((planner.recheck_at - deps.clock.now()).total_seconds())
+        return Result(requeue_after=max(_SYNC_POLL_SECONDS / 2, min(delays)))
+
+    def _is_in_use(self) -> bool:
+        """Return whether a pool uses wake on demand, or a machine is still on because its pool did."""
+        return any(map(_needs_workloads, (*self._deps.groups.list(), *self._deps.claims.list())))
+
+    def _wait_for_view(self) -> Result:
+        deps, self._has_view = self._deps, False
+        failure = deps.workloads.find_failure()
+        if failure is None:
+            return Result(requeue_after=_SYNC_POLL_SECONDS)
+        kind, error = failure
+        is_denied = isinstance(error, ForbiddenError)
+        fix = "Restore the operator's RBAC roles with `helm upgrade` or Kustomize" if is_denied else "Retrying"
+        message = f"no machine is woken or released, because {kind.resource.plural} cannot be watched: {error}. {fix}"
+        reason = "WatchDenied" if is_denied else "WatchFailed"
+        self._write_status(new_condition(GroupCondition.WAKE_ON_DEMAND_READY, False, reason, message), None)
+        return Result(requeue_after=deps.settings.requeue_delay)
+
+    def _store_records(self, view: ClusterView, records: Mapping[str, WakeRecord]) -> None:
+        deps = self._deps
+        for slot in view.all(Node):
+            record, stored = records.get(key_of(slot)), WakeRecord.read(slot)
+            if record is None or record == stored:
+                continue
+            patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_WAKE_BACKOFF: record.serialize()}})
+            for key, backoff in record.active(deps.clock.now()).items():
+                if backoff != stored.backoffs.get(key):
+                    message = (
+                        f"the machine was powered on for pods that did not run, so pod template {key} does not wake it "
+                        f"before {format_time(backoff.until)}. To end the backoff, remove the annotation "
+                        f"{names.ANNOTATION_WAKE_BACKOFF} from the slot"
+                    )
+                    deps.recorder.event(slot, "Warning", events.WAKE_BACKOFF, message)
+
+    def _run_batch(self, plan: WakePlan) -> list[float]:
+        """Wait for more pods before acting, so that a burst gets one plan. Return the delay of a requeue, if any."""
+        deps, now = self._deps, self._deps.clock.monotonic()
+        pod_events = list(self._pod_events(plan))
+        self._recorded &= {event.key for event in pod_events}
+        new_events = [event for event in pod_events if event.key not in self._recorded]
+        wakes = [] if deps.options.dry_run else plan.wakes
+        if wakes or new_events:
+            self._batch_ends_at = self._batch_ends_at or now + deps.settings.wake_batch_window
+            if now < self._batch_ends_at:
+                return [self._batch_ends_at - now]
+        self._batch_ends_at = None
+        failure: ApiError | None = None
+        for wake in wakes:
+            try:
+                deps.claim_factory.create(wake.slot, wake.request, read_at=None)
+            except SlotUnavailableError as error:  # The caches are about to show the cause.
+                log.info("could not wake machine", slot=wake.slot.name, error=str(error))
+            except ApiError as error:  # A denial in one namespace must not block the pools of the others.
+                failure = failure or error
+            else:
+                log.info("claimed machine", slot=wake.slot.name, requested_by=wake.request.requested_by)
+        for event in new_events[:_MAX_EVENTS_PER_BATCH]:
+            self._recorded.add(event.key)
+            is_warning = event.reason == events.NO_MACHINE_TO_WAKE
+            deps.recorder.event(
+                event.pod, "Warning" if is_warning else "Normal", event.reason, event.message, once=event.subject
+            )
+        if failure is not None:
+            raise failure
+        self._write_status(_WATCHING, len(plan.unserved))
+        return [deps.settings.requeue_delay] if wakes or new_events[_MAX_EVENTS_PER_BATCH:] else []
+
+    def _pod_events(self, plan: WakePlan) -> Iterator[_PodEvent]:
+        for pod, claim in plan.waiting:
+            if claim.is_starting_up or source_of(claim) is WAKE_ON_DEMAND:
+                yield _PodEvent(pod, events.WAKING_MACHINE, claim.uid, f"waking machine {claim.slot_name} for this pod")
+        for wake in plan.wakes if self._deps.options.dry_run else ():
+            message = f"would wake machine {wake.slot.name} for this pod; the operator is in dry-run mode"
+            yield from (_PodEvent(pod, DRY_RUN, wake.slot.uid, message) for pod in wake.pods)
+        for pod, reason in plan.unserved:
+            yield _PodEvent(pod, events.NO_MACHINE_TO_WAKE, "", f"no machine can be woken for this pod: {reason}")
+
+    def _predict(self, plan: WakePlan) -> None:
+        """Let the slot controller report the claims that a real run would create."""
+        old, self._planned = self._planned, {key_of(wake.slot): wake.request for wake in plan.wakes}
+        for key in old.keys() | self._planned.keys():
+            if old.get(key) != self._planned.get(key):
+                self._deps.enqueue_slot(Request(*key.split("/")))
+
+    def _write_status(self, condition: Condition | None, unserved_pods: int | None) -> None:
+        deps, trigger = self._deps, self._deps.options.wake_trigger
+        summary = WakeOnDemandStatus(
+            namespaces=list(trigger.namespaces) or None,
+            priority_cutoff=trigger.priority_cutoff,
+            unserved_pods=unserved_pods,
+        )
+        for group in deps.groups.list():
+            conditions, status = group.status.conditions, None
+            if condition is not None and group.spec.wake_on_demand is not None:
+                conditions, status = merge_conditions(conditions, [condition], deps.clock.now()), summary
+            else:
+                conditions = without_conditions(conditions, GroupCondition.WAKE_ON_DEMAND_READY)
+            if (conditions, status) != (group.status.conditions, group.status.wake_on_demand):
+                patch: JsonObject = {
+                    "wakeOnDemand": status and status.to_replacement_patch(),
+                    "conditions": [entry.to_json() for entry in conditions],
+                }
+                with suppress(NotFoundError):
+                    deps.client.patch_status(group, patch, resource_version=group.metadata.resource_version)
+
+
+def _needs_workloads(obj: KubeObject) -> bool:
+    if isinstance(obj, NodeClaim):
+        return obj.active and source_of(obj) is WAKE_ON_DEMAND
+    return isinstance(obj, Group) and obj.spec.wake_on_demand is not None
+
+
+def _keep_min_size(deps: ControllerDependencies, snapshot: SlotSnapshot) -> ClaimRequest | None:
+    """Request a running machine whose claim ends, if the pool would otherwise fall below its `minSize`."""
+    group, claim = snapshot.group, snapshot.owning_claim
+    if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
+        return None
+    if claim is None or not claim.active or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+        return None
+    others = [slot for slot in deps.slots.by_index(INDEX_GROUP, key_of(group)) if slot.name != snapshot.slot.name]
+    size = len({other.slot_name for other in pool_claims(others, deps.claims) if counts_towards_size(other)})
+    return (
+        None if size >= group.spec.min_size or deps.schedules.objection_to(snapshot, None) else min_size_request(group)
+    )
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the wake controller. It reconciles nothing until a pool uses wake on demand."""
+
+    def requests(obj: KubeObject) -> list[Request]:
+        has_status = isinstance(obj, Group) and obj.status.wake_on_demand is not None
+        return [_REQUEST] if deps.workloads.is_running or has_status or _needs_workloads(obj) else []
+
+    def on_workload_change(obj: KubeObject | None) -> None:
+        if reconciler.is_relevant(obj):
+            controller.enqueue(_REQUEST)
+
+    reconciler = WakeReconciler(deps)
+    builder = ControllerBuilder(manager, "wake").watches(CoreNode, requests, in_informer_thread=True)
+    for kind in POOL_KINDS:
+        namespace = deps.options.schedule_namespace if kind is ScheduledMachine else deps.options.namespace
+        builder.watches(kind, requests, namespace=namespace, in_informer_thread=True)
+    controller = builder.complete(deps.with_denial_reporting(reconciler, "wake", lambda _: GLOBAL_KEY))
+    deps.workloads.subscribe(on_workload_change)
+    deps.successor_lookups.append(lambda snapshot, uncached: _keep_min_size(deps, snapshot))  # noqa: ARG005
+    if deps.options.dry_run:
+        deps.successor_lookups.append(reconciler.planned_request)

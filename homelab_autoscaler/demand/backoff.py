@@ -1,0 +1,221 @@
+"""Counts the boots that pods have wasted on a slot, and delays further boots for them.
+
+A claim lists the pod templates for which it was created. While its machine is ready, the slot records what became of
+the pods of each template. When the claim ends, those outcomes turn into backoffs. See docs/design/wake-on-demand.md.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from enum import IntEnum
+from typing import TYPE_CHECKING, Final, NamedTuple, Self
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Reason
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.settings import Settings
+
+_MAX_TEMPLATES: Final = 8
+"""The most templates that a claim lists."""
+_MAX_BACKOFFS: Final = 32
+_FREE_TEMPLATES: Final = 2
+"""How many different templates of a namespace may waste a boot in a row before the whole namespace backs off."""
+_ALL_TEMPLATES: Final = "*"
+_KEY: Final = re.compile(r"[-a-z0-9]{1,63}/(\*|[0-9a-f]{1,16})")
+
+
+class Outcome(IntEnum):
+    """What became of the pods of one template after a machine was woken for them. The highest one seen is kept."""
+
+    UNUSED = 0
+    """No pod has started on the machine, for example because the pod was deleted or scheduled elsewhere."""
+    UNSCHEDULABLE = 1
+    RAN = 2
+    FAILED = 3
+    SUCCEEDED = 4
+
+
+class Backoff(NamedTuple):
+    """The number of wasted boots in a row, and the time before which the machine is not woken again."""
+
+    failures: int
+    until: datetime
+
+
+def template_key(pod: PodSummary) -> str:
+    """Return `namespace/template`, which is the same for all pods of a workload."""
+    return f"{pod.namespace}/{pod.state.template}"
+
+
+def list_templates(pods: Iterable[PodSummary]) -> str:
+    """Return the value of `ANNOTATION_WAKE_TEMPLATES` for a claim that is created for these pods."""
+    return ",".join(list(dict.fromkeys(map(template_key, pods)))[:_MAX_TEMPLATES])
+
+
+def templates_of(claim: NodeClaim) -> list[str]:
+    """Return the keys of the templates for which the claim was created. Empty if it is not for pending pods."""
+    keys = claim.metadata.annotations.get(names.ANNOTATION_WAKE_TEMPLATES, "").split(",", _MAX_TEMPLATES)
+    return [key for key in keys if _KEY.fullmatch(key)]
+
+
+def settled_at(claim: NodeClaim, settings: Settings) -> datetime | None:
+    """Return when the scheduler has had enough time to use the claim's machine, or None if it is not ready yet."""
+    ready_at = claim.status.ready_at
+    return ready_at and ready_at + timedelta(seconds=settings.wake_settle_time)
+
+
+@dataclass(frozen=True, slots=True)
+class WakeRecord:
+    """The content of a slot's `ANNOTATION_WAKE_BACKOFF`.
+
+    Attributes:
+        claim_uid: The claim that `outcomes` belongs to, or "".
+        outcomes: The outcome so far, by `template_key`.
+        backoffs: By `template_key`, or by `namespace/*` for a whole namespace. An entry outlasts its `until`, so that
+            the next delay is longer.
+    """
+
+    claim_uid: str = ""
+    outcomes: Mapping[str, Outcome] = field(default_factory=dict)
+    backoffs: Mapping[str, Backoff] = field(default_factory=dict)
+
+    @classmethod
+    def read(cls, slot: Node) -> Self:
+        """Return the slot's record. A missing or invalid annotation gives an empty one."""
+        try:
+            body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_WAKE_BACKOFF])
+            outcomes = {key: Outcome[name] for key, name in body["outcomes"].items() if _KEY.fullmatch(key)}
+            backoffs = {
+                key: Backoff(failures, until)
+                for key, entry in body["backoffs"].items()
+                if _KEY.fullmatch(key)
+                and (failures := annotation_values.read_count(entry["failures"]))
+                and (until := annotation_values.read_time(entry["until"]))
+            }
+            return cls(annotation_values.read_text(body["claim"]) or "", outcomes, backoffs)
+        except (AttributeError, KeyError, TypeError, ValueError):
+            return cls()
+
+    def serialize(self) -> str | None:
+        """Return the value of the annotation, or None for an empty record."""
+        if not (self.outcomes or self.backoffs):
+            return None
+        backoffs = {
+            key: {"failures": entry.failures, "until": format_time(entry.until)} for key, entry in self.backoffs.items()
+        }
+        outcomes = {key: outcome.name for key, outcome in self.outcomes.items()}
+        return json.dumps({"claim": self.claim_uid, "outcomes": outcomes, "backoffs": backoffs}, sort_keys=True)
+
+    def active(self, now: datetime) -> dict[str, Backoff]:
+        """Return the backoffs that delay a boot now."""
+        return {key: entry for key, entry in self.backoffs.items() if now < entry.until}
+
+    def why_excluded(self, pod: PodSummary, now: datetime) -> str:
+        """Return why the machine is not woken for the pod now, as the rest of a sentence about the machine, or ""."""
+        causes = {template_key(pod): "pods like this one", _namespace_key(pod.namespace): "pods of this namespace"}
+        found = [(entry.until, cause) for key, cause in causes.items() if (entry := self.backoffs.get(key))]
+        until, cause = max(found, default=(now, ""))
+        if until <= now:
+            return ""
+        return f"is in backoff until {format_time(until)}, because it was powered on for {cause} that did not run"
+
+
+def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeRecord:
+    """Return the slot's record, updated with the current state of its claims and pods."""
+    record, claims = WakeRecord.read(slot), view.claims_of(slot)
+    if record.outcomes:
+        claim = next((claim for claim in claims if claim.uid == record.claim_uid), None)
+        if claim is not None:
+            record = _observe(record, claim, view, settings, now)
+        if claim is None or not claim.wants_machine:
+            record = _close(_without_excused(record, claim, view.group_of(slot), settings, now), settings, now)
+    for claim in claims:
+        if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
+            opened = WakeRecord(claim.uid, dict.fromkeys(templates_of(claim), Outcome.UNUSED), record.backoffs)
+            record = _observe(opened, claim, view, settings, now)
+    return record
+
+
+def _observe(record: WakeRecord, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime) -> WakeRecord:
+    seen: list[tuple[PodSummary, Outcome]] = []
+    if _is_idle_release(claim) or (claim.wants_machine and now >= (settled_at(claim, settings) or now)):
+        seen += [(pod, Outcome.UNSCHEDULABLE) for pod in view.pods_on("") if pod.state.unschedulable_since]
+    created_at = claim.metadata.creation_timestamp or now
+    for pod in view.pods_on(claim.status.node_name):
+        # The finished pods of earlier boots are still bound to the node.
+        if pod.state.scheduled_at is not None and pod.state.scheduled_at >= created_at:
+            seen.append((pod, _outcome_of_bound(pod)))
+    outcomes = dict(record.outcomes)
+    for pod, outcome in seen:
+        if (key := template_key(pod)) in outcomes and not pod.deleting:
+            outcomes[key] = max(outcomes[key], outcome)
+    return replace(record, outcomes=outcomes)
+
+
+def _outcome_of_bound(pod: PodSummary) -> Outcome:
+    if pod.state.phase == "Succeeded":
+        return Outcome.SUCCEEDED
+    if pod.state.phase == "Failed" or (pod.state.has_restarted and not pod.state.is_ready):
+        return Outcome.FAILED
+    return Outcome.RAN if pod.state.phase == "Running" else Outcome.UNUSED
+
+
+def _is_idle_release(claim: NodeClaim) -> bool:
+    return not claim.wants_machine and end_reason(claim) is Reason.IDLE
+
+
+def _without_excused(
+    record: WakeRecord, claim: NodeClaim | None, group: Group | None, settings: Settings, now: datetime
+) -> WakeRecord:
+    """Keep only what the pods are to blame for, if the claim still shows how it ended."""
+    if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
+        return record
+    if not _is_idle_release(claim):  # For example, a reclaim or a power cut interrupted the pods.
+        kept = {key: entry for key, entry in record.outcomes.items() if entry not in {Outcome.UNUSED, Outcome.FAILED}}
+        return replace(record, outcomes=kept)
+    if now - claim.status.ready_at > group.spec.wake_on_demand.idle_timeout + timedelta(seconds=settings.wake_backoff):
+        # The machine was in use for so long that a failed pod does not cause frequent boots.
+        kept = {key: Outcome.RAN if entry is Outcome.FAILED else entry for key, entry in record.outcomes.items()}
+        return replace(record, outcomes=kept)
+    return record
+
+
+def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
+    """Turn the outcomes into backoffs. They start now, so that the time for which the machine was on does not count."""
+    longest = timedelta(seconds=settings.wake_backoff_max)
+    backoffs = {key: entry for key, entry in record.backoffs.items() if abs(entry.until - now) <= longest}
+
+    def count_failure(key: str, free: int) -> None:
+        failures = backoffs[key].failures + 1 if key in backoffs else 1
+        seconds = settings.wake_backoff * 2 ** min(failures - free - 1, 32) if failures > free else 0
+        backoffs[key] = Backoff(failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0))
+
+    useful = {key for key, outcome in record.outcomes.items() if outcome in {Outcome.RAN, Outcome.SUCCEEDED}}
+    wasted = sorted(record.outcomes.keys() - useful)
+    # Only a new template counts for its namespace, so that one broken workload does not block the others.
+    for key in sorted({_namespace_key(key) for key in wasted if key not in backoffs}):
+        count_failure(key, _FREE_TEMPLATES)
+    for key in wasted:
+        count_failure(key, free=int(record.outcomes[key] is Outcome.UNUSED))
+    for key in (*useful, *map(_namespace_key, useful)):
+        backoffs.pop(key, None)
+    # A namespace's entry also limits its templates, so the entries of templates are dropped first.
+    by_importance = sorted(backoffs.items(), key=lambda item: (item[0].endswith(_ALL_TEMPLATES), item[1].until))
+    return WakeRecord(backoffs=dict(by_importance[-_MAX_BACKOFFS:]))
+
+
+def _namespace_key(key: str) -> str:
+    """Return the key for all templates of a namespace, given the namespace or one of its template keys."""
+    return f"{key.partition('/')[0]}/{_ALL_TEMPLATES}"

@@ -1,0 +1,7 @@
+"""Reasons of the events that wake on demand records."""
+
+from typing import Final
+
+WAKING_MACHINE: Final = "WakingMachine"
+NO_MACHINE_TO_WAKE: Final = "NoMachineToWake"
+WAKE_BACKOFF: Final = "WakeBackoff"

@@ -1,0 +1,360 @@
+"""Decides which machines to wake, and why a pending pod wakes none. See docs/design/wake-on-demand.md.
+
+The wake controller, a dry run and `explain` all use `WakePlanner`. Its messages go into the events of pods, so they
+contain no text or workload names of other users.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from decimal import Decimal
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, WakeFor
+from homelab_autoscaler.claim.attempts import creation_backoff
+from homelab_autoscaler.claim.availability import IGNORED_IN_TAKEOVER, ObstacleKind, can_take_over, find_obstacles
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.ranking import exhaustion_ends_at, slot_rank
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.demand.backoff import WakeRecord, current_record, list_templates, settled_at, templates_of
+from homelab_autoscaler.demand.choice import Choice, Machine, PendingPod, choose_machines
+from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.rooms import current_rooms, expected_room
+from homelab_autoscaler.phase import has_foreign_cordon, observed_power
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.reclaim_request import return_grace_end
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.claim.availability import AvailabilityInput
+    from homelab_autoscaler.claim.ranking import SlotRank
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.trigger import Trigger
+    from homelab_autoscaler.settings import Settings
+
+_ALREADY_ON: Final = "is already on, but the scheduler has not placed the pod there"
+_MISCONFIGURED: Final = "has an invalid slot"
+_OBSTACLE_TEXTS: Final = {
+    ObstacleKind.CLAIMED: "is shutting down",
+    ObstacleKind.SHARED_NODE: _MISCONFIGURED,
+    ObstacleKind.SHARED_DEVICE: _MISCONFIGURED,
+    ObstacleKind.NEWER_SCHEMA: _MISCONFIGURED,
+}
+"""Replaces the messages that name other objects."""
+_FAILED_BOOT_COST: Final = Decimal(10**9)
+"""Added to the cost of a machine whose last boot has just failed, so that the other machines are tried first."""
+
+
+@dataclass(frozen=True, slots=True)
+class Wake:
+    """A claim to create.
+
+    Attributes:
+        slot: The slot to claim.
+        request: The claim's parameters.
+        pods: The pods that wait for the machine. Empty if the claim is for the pool's `minSize`.
+    """
+
+    slot: Node
+    request: ClaimRequest
+    pods: Sequence[PodSummary] = ()
+
+
+@dataclass(slots=True)
+class WakePlan:
+    """What wake on demand does now.
+
+    Attributes:
+        wakes: The claims to create, the most urgent first.
+        cancels: The claims that no pod needs any more, and whose startup has not begun.
+        waiting: The pods that wait for a machine that is already requested, each with its claim.
+        unserved: The pods that no machine can take, each with the reason.
+    """
+
+    wakes: list[Wake] = field(default_factory=list)
+    cancels: list[NodeClaim] = field(default_factory=list)
+    waiting: list[tuple[PodSummary, NodeClaim]] = field(default_factory=list)
+    unserved: list[tuple[PodSummary, str]] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class PodVerdict:
+    """Why a pod does or does not wake a machine.
+
+    Attributes:
+        message: The verdict as a sentence about the pod, without a final period.
+        slot: The machine that is or will be powered on for the pod, or None.
+        machines: For each other machine, why it cannot take the pod. "" if it could.
+    """
+
+    message: str
+    slot: Node | None = None
+    machines: dict[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class _Candidate:
+    """A slot and its state. `claim` is the claim that wants its machine, and `obstacle` forbids a new claim."""
+
+    slot: Node
+    group: Group
+    claim: NodeClaim | None
+    obstacle: str
+    rank: SlotRank
+
+
+def min_size_request(group: Group) -> ClaimRequest:
+    """Return the claim that raises a pool to its `minSize`."""
+    return ClaimRequest(
+        WAKE_ON_DEMAND, group.spec.max_node_provision_time, requested_by=f"minSize of pool {group.name}"
+    )
+
+
+def counts_towards_size(claim: NodeClaim) -> bool:
+    """Return whether the claim's machine counts for `minSize` and `maxSize`."""
+    return claim.wants_machine and not source_of(claim).is_background
+
+
+class WakePlanner:
+    """Plans for one view of the cluster at one time. It makes no API requests.
+
+    Attributes:
+        recheck_at: After `plan`, when the passing of time alone may change the result, or None.
+    """
+
+    def __init__(self, view: ClusterView, trigger: Trigger, settings: Settings, now: datetime) -> None:
+        self.recheck_at: datetime | None = None
+        self._view = view
+        self._trigger = trigger
+        self._settings = settings
+        self._now = now
+        self._schedules = SlotSchedules(ScheduleStateCache())
+        self._pools = [group for group in view.all(Group) if group.spec.wake_on_demand is not None]
+        self._is_one_namespace = len({group.namespace for group in view.all(Group)}) <= 1
+        self._candidates: dict[str, _Candidate] = {}
+
+    @cached_property
+    def records(self) -> dict[str, WakeRecord]:
+        """The up-to-date backoff record of each slot, by `key_of`."""
+        return {key_of(slot): current_record(slot, self._view, self._settings, self._now) for slot in self._slots}
+
+    def plan(self) -> WakePlan:
+        """Return what to do for all pending pods and all pools."""
+        plan, choice = WakePlan(), self._choice
+        for name, pods in choice.wake.items():
+            entry = self._candidate(self._slots_by_name[name])
+            request = ClaimRequest(
+                WAKE_ON_DEMAND,
+                entry.group.spec.max_node_provision_time,
+                requested_by=f"pod {pods[0].key}",
+                annotations={names.ANNOTATION_WAKE_TEMPLATES: list_templates(pods)},
+            )
+            plan.wakes.append(Wake(entry.slot, request.succeeding(self._view.claims_of(entry.slot)), pods))
+        for pod in (entry.pod for entry in self._pending if self._is_ours(entry.pod)):
+            if pod.key in choice.unplaced:
+                plan.unserved.append((pod, choice.unplaced[pod.key]))
+            elif claim := self._candidate(self._slots_by_name[choice.placed[pod.key]]).claim:
+                plan.waiting.append((pod, claim))
+        for group in self._pools:
+            self._adjust_size(group, plan)
+        return plan
+
+    def explain(self, pod: PodSummary) -> PodVerdict:
+        """Return the verdict for one pod. It takes the other pending pods into account."""
+        if reason := self._trigger.why_ignored(pod):
+            return PodVerdict(f"it wakes no machine, because {reason}")
+        if not self._pools:
+            return PodVerdict("it wakes no machine, because no pool has spec.wakeOnDemand")
+        entry, chosen = self._pending_pod(pod), self._choice.placed.get(pod.key)
+        rooms = [*self._other_rooms, *(machine.room for machine in self._machines)]
+        machines = {}
+        for machine in (machine for machine in self._machines if machine.name != chosen):
+            alone = choose_machines([entry], [machine], self._limits, rooms)
+            machines[machine.name] = alone.unplaced.get(pod.key, "").removeprefix(f"{machine.name} ")
+        if chosen is not None:
+            action = "it wakes" if chosen in self._choice.wake else "it waits for"
+            return PodVerdict(f"{action} machine {chosen}", self._slots_by_name[chosen], machines)
+        if not self._is_ours(pod):
+            return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
+        return PodVerdict(f"no machine can take it: {self._choice.unplaced.get(pod.key, '')}", None, machines)
+
+    def _adjust_size(self, group: Group, plan: WakePlan) -> None:
+        """Add claims up to the pool's `minSize`, or cancel the claims above it that no pod needs."""
+        slots, planned = self._view.slots_of(group), {key_of(wake.slot) for wake in plan.wakes}
+        minimum = 0 if group.uses_cluster_autoscaler else group.spec.min_size
+        surplus = self._size(group) + sum(key_of(slot) in planned for slot in slots) - minimum
+        if surplus < 0:
+            others = (self._candidate(slot) for slot in slots if key_of(slot) not in planned)
+            free = [e for e in others if not e.obstacle and not (e.claim and counts_towards_size(e.claim))]
+            for entry in sorted(free, key=lambda entry: (self._cost(entry), entry.rank))[:-surplus]:
+                plan.wakes.append(
+                    Wake(entry.slot, min_size_request(group).succeeding(self._view.claims_of(entry.slot)))
+                )
+            return
+        used = set(self._choice.placed.values())
+        claims = (claim for slot in slots if self._name(slot) not in used for claim in self._view.claims_of(slot))
+        plan.cancels += [claim for claim in claims if _can_cancel(claim)][:surplus]
+
+    def _is_ours(self, pod: PodSummary) -> bool:
+        """Return whether wake on demand is responsible for the pod, and not only Cluster Autoscaler."""
+        return pod.key in self._choice.pinned or any(not group.uses_cluster_autoscaler for group in self._pools)
+
+    def _name(self, obj: Node | Group) -> str:
+        return obj.name if self._is_one_namespace else key_of(obj)
+
+    def _size(self, group: Group) -> int:
+        return sum(any(map(counts_towards_size, self._view.claims_of(slot))) for slot in self._view.slots_of(group))
+
+    def _recheck(self, at: datetime | None) -> None:
+        if at is not None and at > self._now:
+            self.recheck_at = min(at, self.recheck_at or at)
+
+    @cached_property
+    def _slots(self) -> list[Node]:
+        """The slots of all pools. A machine in a pool without wake on demand may be booting with room to spare."""
+        return [slot for group in self._view.all(Group) for slot in self._view.slots_of(group)]
+
+    @cached_property
+    def _slots_by_name(self) -> dict[str, Node]:
+        return {self._name(slot): slot for slot in self._slots}
+
+    @cached_property
+    def _pending(self) -> list[PendingPod]:
+        pods = self._view.pods_on("") if self._pools else ()
+        return [self._pending_pod(pod) for pod in pods if not self._trigger.why_ignored(pod)]
+
+    @cached_property
+    def _backed_off(self) -> dict[str, WakeRecord]:
+        """The records that have an active backoff, by machine name."""
+        records = {self._name(slot): self.records[key_of(slot)] for slot in self._slots}
+        for record in records.values():
+            for backoff in record.backoffs.values():
+                self._recheck(backoff.until)
+        return {name: record for name, record in records.items() if record.active(self._now)}
+
+    def _pending_pod(self, pod: PodSummary) -> PendingPod:
+        reasons = ((name, record.why_excluded(pod, self._now)) for name, record in self._backed_off.items())
+        return PendingPod(pod, self._view.storage.needs_of(pod), {name: text for name, text in reasons if text})
+
+    @cached_property
+    def _choice(self) -> Choice:
+        return (
+            choose_machines(self._pending, self._machines, self._limits, self._other_rooms)
+            if self._pending
+            else Choice()
+        )
+
+    @cached_property
+    def _limits(self) -> dict[str, int]:
+        sizes = ((group, group.spec.max_size) for group in self._pools)
+        return {self._name(group): max(0, size - self._size(group)) for group, size in sizes if size is not None}
+
+    @cached_property
+    def _other_rooms(self) -> list[Room]:
+        own = {slot.spec.kubernetes_node_name for slot in self._slots}
+        return list(current_rooms((node for node in self._view.all(CoreNode) if node.name not in own), ()).values())
+
+    @cached_property
+    def _machines(self) -> list[Machine]:
+        # A machine whose startup has begun is filled before one whose claim can still be cancelled.
+        entries = sorted(map(self._candidate, self._slots), key=lambda e: (not (e.claim and e.claim.committed), e.rank))
+        return [self._machine(entry) for entry in entries]
+
+    def _machine(self, entry: _Candidate) -> Machine:
+        view, slot, settings = self._view, entry.slot, entry.group.spec.wake_on_demand
+        node, pods = view.node_of(slot), view.pods_on(slot.spec.kubernetes_node_name)
+        machine = Machine(
+            self._name(slot),
+            self._name(entry.group),
+            expected_room(slot, entry.group, node, view.all(DaemonSetSummary), pods),
+            pinned_only=settings is not None and settings.pods is WakeFor.PINNED,
+        )
+        if entry.claim is None:
+            return replace(machine, cost=self._cost(entry), obstacle=entry.obstacle)
+        return replace(machine, is_requested=True, obstacle=self._why_no_room(entry.claim, node))
+
+    def _why_no_room(self, claim: NodeClaim, node: CoreNode | None) -> str:
+        """Return why pending pods should not wait for a machine that is already requested, or ""."""
+        if claim.phase is not ClaimPhase.READY:
+            if source_of(claim).never_powers_on:
+                return "is waiting to be powered on manually"
+            return "is cordoned" if node and has_foreign_cordon(node) and observed_power(node) is PowerState.ON else ""
+        if observed_power(node) is not PowerState.ON:
+            return "is not responding"
+        until = settled_at(claim, self._settings)
+        self._recheck(until)
+        return "" if until is not None and self._now < until else _ALREADY_ON
+
+    def _cost(self, entry: _Candidate) -> Decimal:
+        if not entry.rank.must_boot:
+            return Decimal(0)
+        last, period = entry.slot.status.last_claim, timedelta(seconds=self._settings.wake_backoff)
+        has_failed = last is not None and last.streak_at is not None and self._now < last.streak_at + period
+        return entry.rank.hourly_rate + (_FAILED_BOOT_COST if has_failed or entry.rank.must_wait else 0)
+
+    def _candidate(self, slot: Node) -> _Candidate:
+        if key_of(slot) not in self._candidates:
+            inputs = self._view.availability(slot)
+            assert inputs.group is not None  # The slot was found through its Group.
+            is_running = can_take_over(inputs) or self._is_returned(inputs)
+            self._candidates[key_of(slot)] = _Candidate(
+                slot,
+                inputs.group,
+                claim=next((claim for claim in inputs.claims if claim.wants_machine), None),
+                obstacle=self._find_obstacle(inputs, inputs.group, is_running=is_running),
+                rank=slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running),
+            )
+        return self._candidates[key_of(slot)]
+
+    def _is_returned(self, inputs: AvailabilityInput) -> bool:
+        """Return whether the owner has returned the machine, which stays on for a while in case it is needed."""
+        until, is_on = return_grace_end(inputs.slot), observed_power(inputs.node) is PowerState.ON
+        return is_on and until is not None and self._now < until and not any(claim.active for claim in inputs.claims)
+
+    def _find_obstacle(self, inputs: AvailabilityInput, group: Group, *, is_running: bool) -> str:
+        """Return why the slot cannot be claimed now, as the rest of a sentence about its machine, or ""."""
+        slot, now = inputs.slot, self._now
+        if group.spec.wake_on_demand is None:
+            return "is in a pool without spec.wakeOnDemand"
+        if group.deleting:
+            return "is in a pool that is being deleted"
+        if not inputs.reclaimed and (freeze := find_active_freeze(group, now)):
+            self._recheck(freeze.until)
+            return "is in a frozen pool"
+        for obstacle in find_obstacles(inputs, now, self._settings):
+            if not (is_running and obstacle.kind in IGNORED_IN_TAKEOVER):
+                self._recheck(exhaustion_ends_at(slot, now, self._settings))
+                return _OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}")
+        return self._find_wait(slot, is_running=is_running)
+
+    def _find_wait(self, slot: Node, *, is_running: bool) -> str:
+        """Return why a free slot has to wait for its schedule or after a failure, or ""."""
+        now = self._now
+        if closed := self._schedules.find_closed(self._view.schedules_of(slot), now):
+            self._recheck(closed.until)
+            return "has its kill switch on" if closed.kill_switch else "is outside the windows of its schedule"
+        last = slot.status.last_claim
+        if last is not None and last.phase is ClaimPhase.FAILED and last.finished_at is not None and not is_running:
+            retry_at = last.finished_at + creation_backoff(last.attempt)
+            if last.finished_at <= now < retry_at:
+                self._recheck(retry_at)
+                return f"has just failed, and is not tried again before {format_time(retry_at.replace(microsecond=0))}"
+        return ""
+
+
+def _can_cancel(claim: NodeClaim) -> bool:
+    """Return whether the claim was created for pending pods and has had no effect on its machine."""
+    is_unstarted = claim.wants_machine and claim.phase is ClaimPhase.PENDING and not claim.committed
+    return is_unstarted and not claim.is_successor and bool(templates_of(claim))

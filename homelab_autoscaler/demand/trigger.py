@@ -1,0 +1,56 @@
+"""Decides which pods may wake a machine. See docs/design/wake-on-demand.md."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.demand.pods import PodSummary
+
+DEFAULT_PRIORITY_CUTOFF: Final = -10
+"""The same as the default of Cluster Autoscaler's `--expendable-pods-priority-cutoff`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Trigger:
+    """The installation's limits on the pods that may wake a machine.
+
+    Attributes:
+        namespaces: The namespaces of those pods. Empty allows all namespaces.
+        priority_cutoff: The lowest priority of those pods.
+    """
+
+    namespaces: tuple[str, ...] = ()
+    priority_cutoff: int = DEFAULT_PRIORITY_CUTOFF
+
+    def why_ignored(self, pod: PodSummary) -> str:
+        """Return why the pod wakes no machine, whatever the machines are, or "" if it may wake one."""
+        state = pod.state
+        rules = (
+            (pod.deleting, "it is being deleted"),
+            (pod.ended, "it has finished"),
+            (state.node_name, f"it is already scheduled on node {state.node_name}"),
+            (state.is_gated, "it has scheduling gates. Remove spec.schedulingGates to let it be scheduled"),
+            (pod.controller_kind == "DaemonSet", "it belongs to a DaemonSet"),
+            (names.LABEL_JOB_TYPE in pod.metadata.labels, "it belongs to one of the operator's own Jobs"),
+            (
+                self.namespaces and pod.namespace not in self.namespaces,
+                (
+                    f'pods in namespace "{pod.namespace}" may not wake machines. To allow it, add the namespace to the '
+                    "Helm value wakeOnDemand.namespaces"
+                ),
+            ),
+            (
+                state.priority < self.priority_cutoff,
+                (
+                    f"its priority {state.priority} is below the cutoff {self.priority_cutoff}. Give it a higher "
+                    "PriorityClass, or lower the Helm value wakeOnDemand.priorityCutoff"
+                ),
+            ),
+            (state.nominated_node, f"the scheduler is making room for it on node {state.nominated_node}"),
+            (state.unschedulable_since is None, "the scheduler has not marked it Unschedulable"),
+        )
+        return next((reason for applies, reason in rules if applies), "")
