@@ -1,0 +1,238 @@
+"""Decides when wake on demand releases an idle machine. See docs/design/wake-on-demand.md.
+
+The claim's `Idle` condition stores the result. Its `lastTransitionTime` is the start of the idle timeout.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
+from homelab_api.v2alpha1.demand import WakeOnDemand
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.fit import why_unfit
+from homelab_autoscaler.demand.rooms import current_rooms
+from homelab_autoscaler.demand.usage import Usage, is_lasting, is_workload
+from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.slot.freeze import find_active_freeze
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+    from datetime import datetime
+
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.demand.usage import NeedyPod
+    from homelab_autoscaler.slot.node_protection import NodeProtection
+
+NOT_NEEDED: Final = "NotNeeded"
+RELEASE_BLOCKED: Final = "ReleaseBlocked"
+NEEDED_BY_PODS: Final = "NeededByPods"
+PODS_UNKNOWN: Final = new_condition(
+    ClaimCondition.IDLE, False, "PodsUnknown", "the operator cannot read the pods. See the conditions of the Group"
+)
+_MAX_LISTED_PODS: Final = 3
+_SCHEDULING_WAIT: Final = timedelta(minutes=2)
+"""How long a pending pod may take to get a ready machine. If it is still pending then, it cannot use the machine."""
+_TURN_TIMEOUT: Final = timedelta(minutes=5)
+"""How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
+_CORDON_TIMEOUT: Final = timedelta(hours=24)
+"""The minimum idle timeout of a node that a user or another controller has cordoned, for example to upgrade it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """A ready claim that wake on demand releases once its machine is idle.
+
+    Attributes:
+        slot: The claim's slot.
+        group: The slot's pool.
+        claim: The claim.
+        evicted: The pods that a release would evict.
+        needy: Those of them that need the machine.
+        idle_since: When a pod last needed the machine. It has no meaning while `needy` is not empty.
+        blocker: Why the machine stays on although it is idle, or "".
+        blocked_until: When the passing of time may end that, or None.
+    """
+
+    slot: Node
+    group: Group
+    claim: NodeClaim
+    evicted: Sequence[PodSummary]
+    needy: Sequence[NeedyPod]
+    idle_since: datetime
+    blocker: str = ""
+    blocked_until: datetime | None = None
+
+    @property
+    def due_at(self) -> datetime:
+        """When the idle timeout ends."""
+        return self.idle_since + _timeout(self.group)
+
+    def is_due(self, now: datetime) -> bool:
+        """Return whether the claim is to be released now."""
+        return not self.needy and not self.blocker and now >= self.due_at
+
+    @property
+    def condition(self) -> Condition:
+        """The claim's `Idle` condition, without its transition time."""
+        if self.needy:
+            # Without a count, and with the oldest pods first, the message rarely changes while pods come and go.
+            listed = [f"pod {entry.pod.key} {entry.reason}" for entry in self.needy[:_MAX_LISTED_PODS]]
+            more = ["more pods need the machine"] if len(self.needy) > _MAX_LISTED_PODS else []
+            return new_condition(ClaimCondition.IDLE, False, NEEDED_BY_PODS, "; ".join(listed + more))
+        if self.blocker:
+            message = f"no running pod needs the machine, but it stays on: {self.blocker}"
+            return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, message)
+        message = f"no pod needs the machine, so it is released at {format_time(self.due_at)}"
+        return new_condition(ClaimCondition.IDLE, True, NOT_NEEDED, message)
+
+
+def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:
+    """Return whether wake on demand ends this claim. It ends its own even after `wakeOnDemand` was removed."""
+    source = source_of(claim)
+    if group is None or not source.released_when_idle or claim.spec.unsupported_reason:
+        return False
+    return source is WAKE_ON_DEMAND or not group.uses_cluster_autoscaler
+
+
+def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
+    """Return when the claim is released according to its stored condition, or None if something keeps it."""
+    stored = claim.condition(ClaimCondition.IDLE)
+    if group is None or not claim.wants_machine or not is_released_when_idle(claim, group):
+        return None
+    if stored is None or stored.reason != NOT_NEEDED or stored.last_transition_time is None:
+        return None
+    return stored.last_transition_time + _timeout(group)
+
+
+def plan_releases(
+    view: ClusterView, protection: NodeProtection, now: datetime, seen_pods: Iterable[PodSummary] = ()
+) -> list[Candidate]:
+    """Return all candidates in the order of their release. Release only the first one that is due, and plan again.
+
+    Args:
+        view: The cluster.
+        protection: Decides which nodes must stay on.
+        now: The current time.
+        seen_pods: Pods that have run since the last plan. Those that are no longer in the view restart the timer.
+    """
+    usage, seen_pods = Usage(view, now), list(seen_pods)
+    candidates = [
+        _assess(view, usage, slot, group, claim, seen_pods, now)
+        for slot in view.all(Node)
+        if (group := view.group_of(slot)) is not None and not slot.deleting
+        for claim in view.claims_of(slot)
+        if claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
+    ]
+    # Of the machines that are due, the empty ones go first, so that no pod is moved twice.
+    candidates.sort(key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
+    sizes = Counter(
+        (slot.namespace, slot.group)
+        for slot in view.all(Node)
+        if any(is_lasting(claim, now) for claim in view.claims_of(slot))
+    )
+    plan = []
+    for candidate in candidates:
+        pool = candidate.group.namespace, candidate.group.name
+        blocker, until = "", None
+        if not candidate.needy:
+            blocker, until = next(_find_blockers(view, candidate, sizes[pool], protection, now), ("", None))
+            sizes[pool] -= not blocker
+        plan.append(replace(candidate, blocker=blocker, blocked_until=until))
+    return plan
+
+
+def _timeout(group: Group) -> timedelta:
+    return (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout
+
+
+def _assess(
+    view: ClusterView,
+    usage: Usage,
+    slot: Node,
+    group: Group,
+    claim: NodeClaim,
+    seen_pods: Sequence[PodSummary],
+    now: datetime,
+) -> Candidate:
+    node_name, evicted = slot.spec.kubernetes_node_name, usage.pods_to_evict(slot)
+    stored, now = claim.condition(ClaimCondition.IDLE), now.replace(microsecond=0)
+    since = stored.last_transition_time if stored is not None and stored.status == "True" else None
+    if since is None or since > now:
+        since = now
+    # Pods that came and went between two plans, or while the operator was not running, with the time of their end.
+    running = {pod.uid for pod in evicted}
+    past = [(pod, now) for pod in seen_pods if pod.state.node_name == node_name and pod.uid not in running]
+    past += [(pod, pod.state.ended_at) for pod in view.pods_on(node_name) if pod.state.ended_at is not None]
+    for pod, ended_at in past:
+        if since < ended_at <= now and is_workload(pod) and usage.find_needy(slot, [pod]):
+            since = ended_at
+    return Candidate(slot, group, claim, evicted, usage.find_needy(slot, evicted), since)
+
+
+def _find_blockers(
+    view: ClusterView, candidate: Candidate, pool_size: int, protection: NodeProtection, now: datetime
+) -> Iterator[tuple[str, datetime | None]]:
+    """Yield each reason to keep an idle machine on, and when to check it again."""
+    slot, group = candidate.slot, candidate.group
+    name, node = slot.spec.kubernetes_node_name, view.node_of(slot)
+    annotations = node.metadata.annotations if node else {}
+    if view.availability(slot).reclaimed:
+        yield "it is reclaimed by its owner", None
+    if (freeze := find_active_freeze(group, now, dry_run=False)) is not None:
+        yield freeze.message, freeze.until
+    if reason := slot.spec.unsupported_reason or protection.reason(name, node, slot):
+        yield reason, None
+    if names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations:
+        yield "a power test is running", None
+    is_disabled = annotations.get(names.ANNOTATION_SCALE_DOWN_DISABLED) == "true"
+    if is_disabled and names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR not in annotations:
+        yield f"node {name} has the annotation {names.ANNOTATION_SCALE_DOWN_DISABLED}", None
+    if node is not None and has_foreign_cordon(node) and now < (until := candidate.idle_since + _CORDON_TIMEOUT):
+        yield f"node {name} is cordoned, so it is not released before {format_time(until)}", until
+    if pool_size <= group.spec.min_size:
+        yield f"spec.minSize of pool {group.name} is {group.spec.min_size}", None
+    if now >= candidate.due_at:
+        yield from _waiting_pods(view, candidate, now)
+        yield from _earlier_releases(view, candidate, now)
+
+
+def _waiting_pods(view: ClusterView, candidate: Candidate, now: datetime) -> Iterator[tuple[str, datetime]]:
+    """Yield the pending pods that the scheduler may be about to place on the machine."""
+    node, ready_at = view.node_of(candidate.slot), candidate.claim.status.ready_at or now
+    if node is None:
+        return
+    room = current_rooms([node], view.pods_on(node.name))[node.name]
+    for pod in view.pods_on(""):
+        if pod.state.unschedulable_since is None or pod.deleting or not is_workload(pod):
+            continue
+        until = max(pod.metadata.creation_timestamp or ready_at, ready_at) + _SCHEDULING_WAIT
+        if now < until and (pod.state.nominated_node == node.name or not why_unfit(view.storage.needs_of(pod), room)):
+            yield f"pending pod {pod.key} may be about to use it", until
+
+
+def _earlier_releases(view: ClusterView, candidate: Candidate, now: datetime) -> Iterator[tuple[str, datetime]]:
+    """Yield the releases that have to proceed first.
+
+    An empty machine waits only for the drain of another machine of its pool. A machine with pods waits until every
+    released machine is off, because the pods of that machine may use the room that was found for its own.
+    """
+    for other in view.all(NodeClaim):
+        released_at = other.metadata.deletion_timestamp
+        if released_at is None or not other.active or end_reason(other) is not Reason.IDLE:
+            continue
+        is_same_pool = (other.namespace, other.spec.request.group) == (candidate.group.namespace, candidate.group.name)
+        must_wait = candidate.evicted or (is_same_pool and not other.status.shutdown_job_name)
+        if must_wait and now < released_at + _TURN_TIMEOUT:
+            yield f"machine {other.slot_name} is released first", released_at + _TURN_TIMEOUT

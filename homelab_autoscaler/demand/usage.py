@@ -1,0 +1,159 @@
+"""Decides which pods need the machine that they run on. In doubt, a pod needs it. See docs/design/wake-on-demand.md."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from datetime import UTC, datetime, timedelta
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.core.policy import PodDisruptionBudget
+from homelab_api.v2alpha1 import ClaimPhase, Node
+from homelab_autoscaler.claim.sources import MAINTENANCE, source_of
+from homelab_autoscaler.demand.fit import why_uncertain
+from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.rooms import current_rooms
+from homelab_autoscaler.demand.selectors import label_term, matches
+from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
+from homelab_autoscaler.slot.moved_pods import MovedPods
+from homelab_autoscaler.slot.power_cut import find_power_cut
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.needs import Needs
+
+_MIN_STAY: Final = timedelta(hours=1)
+"""Pods are not moved to a machine whose claim expires sooner than this."""
+_NEVER: Final = datetime.max.replace(tzinfo=UTC)
+
+
+class NeedyPod(NamedTuple):
+    """A pod that needs its machine. `reason` continues a sentence about the pod, such as "has no controller"."""
+
+    pod: PodSummary
+    reason: str
+
+
+def is_workload(pod: PodSummary) -> bool:
+    """Return whether the pod is neither a DaemonSet pod nor a mirror pod, which exist only because their node does."""
+    return pod.controller_kind != "DaemonSet" and names.ANNOTATION_MIRROR_POD not in pod.metadata.annotations
+
+
+def is_lasting(claim: NodeClaim, now: datetime) -> bool:
+    """Return whether the claim is ready and is not about to end by itself."""
+    ends_soon = source_of(claim) is MAINTENANCE or (claim.spec.expires_at or _NEVER) < now + _MIN_STAY
+    return claim.wants_machine and claim.phase is ClaimPhase.READY and not ends_soon
+
+
+class Usage:
+    """Answers which pods need their machines, for one view of the cluster."""
+
+    def __init__(self, view: ClusterView, now: datetime) -> None:
+        self._view = view
+        self._now = now
+
+    def pods_to_evict(self, slot: Node) -> list[PodSummary]:
+        """Return the pods that a drain of the slot's machine would evict."""
+        pods = self._view.pods_on(slot.spec.kubernetes_node_name)
+        return [pod for pod in pods if is_workload(pod) and not pod.ended and not pod.deleting]
+
+    def find_needy(self, slot: Node, pods: Iterable[PodSummary]) -> list[NeedyPod]:
+        """Return those of the pods that cannot be moved off the slot's machine together, oldest first."""
+        pods = list(pods)
+        moved = MovedPods.read(slot)
+        budgets = {pod.uid: self._budgets_of(pod) for pod in pods}
+        evictions = Counter(budget.uid for entries in budgets.values() for budget in entries)
+        needy, evictable = [], []
+        for pod in pods:
+            reason = _why_not_evictable(pod) or _why_budget_blocks(budgets[pod.uid], evictions)
+            if not reason and moved is not None and moved.came_back(pod, self._now):
+                reason = "came back after the last attempt to move it"
+            if reason:
+                needy.append(NeedyPod(pod, reason))
+            else:
+                evictable.append(pod)
+        if evictable:
+            needy += self._find_unplaced(evictable, slot.spec.kubernetes_node_name)
+        return sorted(needy, key=lambda entry: (entry.pod.metadata.creation_timestamp or _NEVER, entry.pod.key))
+
+    def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[NeedyPod]:
+        """Place the pods on the other nodes, largest first, and yield those that are left over."""
+        rooms = {name: room for name, room in self._destinations.items() if name != own_node}
+        entries = ((pod, self._view.storage.needs_of(pod)) for pod in pods)
+        for pod, needs in sorted(entries, key=lambda entry: _size(entry[1]), reverse=True):
+            fitting = (room for room in rooms.values() if not why_uncertain(needs, pod.metadata.labels, room))
+            if (room := next(fitting, None)) is not None:
+                rooms[room.name] = room.with_pods([needs])
+            elif needs.problem:
+                yield NeedyPod(pod, f"cannot be moved ({needs.problem})")
+            elif needs.unmodelled:
+                yield NeedyPod(pod, f"has {needs.unmodelled}, which the operator cannot check on other nodes")
+            else:
+                yield NeedyPod(pod, "fits on no other ready node")
+
+    @cached_property
+    def _destinations(self) -> dict[str, Room]:
+        """The room on each node that accepts pods and is expected to stay, by node name."""
+        view = self._view
+        leaving = {slot.spec.kubernetes_node_name for slot in view.all(Node) if not self._stays_on(slot)}
+        rooms = current_rooms(view.all(CoreNode), view.all(PodSummary))
+        return {
+            node.name: rooms[node.name]
+            for node in sorted(view.all(CoreNode), key=lambda node: node.name)
+            if node.name not in leaving and unusable_reason(node, ()) is None and not is_being_scaled_down(node)
+        }
+
+    def _stays_on(self, slot: Node) -> bool:
+        inputs = self._view.availability(slot)
+        if slot.deleting or inputs.reclaimed or find_power_cut(inputs.group) is not None:
+            return False
+        return any(is_lasting(claim, self._now) for claim in inputs.claims)
+
+    def _budgets_of(self, pod: PodSummary) -> list[PodDisruptionBudget]:
+        return [
+            budget
+            for budget in self._budgets_by_namespace.get(pod.namespace, ())
+            if budget.spec.selector is not None and matches(label_term(budget.spec.selector), pod.metadata.labels)
+        ]
+
+    @cached_property
+    def _budgets_by_namespace(self) -> dict[str, list[PodDisruptionBudget]]:
+        budgets = defaultdict(list)
+        for budget in self._view.all(PodDisruptionBudget):
+            budgets[budget.namespace].append(budget)
+        return budgets
+
+
+def _why_not_evictable(pod: PodSummary) -> str:
+    safe_to_evict = pod.metadata.annotations.get(names.ANNOTATION_SAFE_TO_EVICT)
+    if safe_to_evict == "false":
+        return "has the annotation safe-to-evict: false"
+    if not pod.controller_kind:
+        return "has no controller"
+    if pod.controller_kind == "Job":
+        return "belongs to a running Job"
+    if pod.state.runs_to_completion:
+        return "runs to completion"
+    if pod.state.local_volume and safe_to_evict != "true":
+        return f'has local data in volume "{pod.state.local_volume}"'
+    return ""
+
+
+def _why_budget_blocks(budgets: Sequence[PodDisruptionBudget], evictions: Counter[str]) -> str:
+    if len(budgets) > 1:
+        return "has several PodDisruptionBudgets, so it cannot be evicted"
+    if budgets and evictions[budgets[0].uid] > budgets[0].evictions_allowed:
+        return f'is protected by PodDisruptionBudget "{budgets[0].name}"'
+    return ""
+
+
+def _size(needs: Needs) -> tuple[int, int, int]:
+    """Return a sort key that is highest for the pods that are hardest to place."""
+    requests = dict(needs.requests)
+    return len(needs.rules), requests.get("cpu", 0), requests.get("memory", 0)

@@ -1,0 +1,71 @@
+"""The slot annotation that records which workloads an idle release expected to move to other nodes.
+
+If such a workload gets a new pod on the same machine, the expectation was wrong. That pod then keeps the machine on,
+so that the release and the wake do not repeat after every idle timeout.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.meta import KubeObject
+    from homelab_api.v2alpha1 import Node
+
+_MAX_OWNERS: Final = 110
+"""The default number of pods on a node."""
+_MAX_UID_LENGTH: Final = 36
+_REPLACEMENT_WINDOW: Final = timedelta(minutes=2)
+"""A pod that is created this soon after the release counts as the replacement of an evicted pod."""
+_MEMORY: Final = timedelta(hours=24)
+"""How long a pod that came back keeps the machine on. After that, the operator tries to move it again."""
+
+
+@dataclass(frozen=True, slots=True)
+class MovedPods:
+    """The time of a release, and the UIDs of the controllers of the pods that it evicted."""
+
+    at: datetime
+    owner_uids: tuple[str, ...]
+
+    @classmethod
+    def of(cls, pods: Iterable[KubeObject], now: datetime) -> MovedPods:
+        """Return the record for pods that are about to be evicted."""
+        return cls(now.replace(microsecond=0), tuple(sorted(set(map(_owner_uid, pods))))[:_MAX_OWNERS])
+
+    @classmethod
+    def read(cls, slot: Node) -> MovedPods | None:
+        """Return the slot's record, or None if it is absent or invalid."""
+        try:
+            body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_MOVED_PODS, "null"))
+        except ValueError:
+            return None
+        if not isinstance(body, dict) or not isinstance(owners := body.get("owners"), list):
+            return None
+        at = annotation_values.read_time(body.get("at"))
+        return cls(at, tuple(uid for uid in owners if isinstance(uid, str))) if at else None
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        return json.dumps({"at": format_time(self.at), "owners": self.owner_uids})
+
+    def came_back(self, pod: KubeObject, now: datetime) -> bool:
+        """Return whether this pod on the slot's machine replaces one that the release evicted."""
+        created_at = pod.metadata.creation_timestamp
+        is_replacement = created_at is not None and self.at <= created_at <= self.at + _REPLACEMENT_WINDOW
+        return is_replacement and now < self.at + _MEMORY and _owner_uid(pod) in self.owner_uids
+
+
+def _owner_uid(pod: KubeObject) -> str:
+    owner = pod.metadata.controller_owner()
+    return owner.uid[:_MAX_UID_LENGTH] if owner else ""
