@@ -150,6 +150,8 @@ ANNOTATION_MAINTENANCE: Final = f"{GROUP}/maintenance"
 """JSON: since when the machine is off, and how its last maintenance wake ended."""
 ANNOTATION_WAKE_BACKOFF: Final = f"{GROUP}/wake-backoff"
 """On a slot, JSON: the pods that have wasted boots, and when they may wake the machine again. Remove it to reset."""
+ANNOTATION_MOVED_PODS: Final = f"{GROUP}/moved-pods"
+"""On a slot, JSON: when wake on demand last released the machine with pods on it, and the controllers of those pods."""
 OPERATOR_ONLY_ANNOTATIONS: Final = (
     ANNOTATION_WAKE_BACKOFF,
     ANNOTATION_SHED_CLAIM,
@@ -162,6 +164,7 @@ OPERATOR_ONLY_ANNOTATIONS: Final = (
     ANNOTATION_LAST_RECLAIM,
     ANNOTATION_POWER_DEVICES,
     ANNOTATION_SHARED_DEVICES,
+    ANNOTATION_MOVED_PODS,
 )
 """Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, Literal
 
-from homelab_api.conditions import merge_conditions, new_condition, sanitize_message
+from homelab_api.conditions import merge_conditions, new_condition, sanitize_message, without_conditions
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import boot_window
@@ -147,6 +147,15 @@ class ClaimStatusWriter:
         """Merge conditions into the status. Nothing is written if they are unchanged."""
         publish_condition_warnings(self._events, claim, changes)
         return self._write(claim, fields={}, changes=changes)
+
+    def set_idle(self, claim: NodeClaim, condition: Condition, since: datetime) -> None:
+        """Set the Idle condition. If it is True, its transition time becomes `since`, even if it was True before."""
+        stored = claim.condition(ClaimCondition.IDLE)
+        if condition.status != "True" or (stored and (stored.status, stored.last_transition_time) == ("True", since)):
+            self.set_conditions(claim, condition)
+            return
+        merged = merge_conditions(without_conditions(claim.status.conditions, condition.type), [condition], since)
+        self._write(claim, {"conditions": [entry.to_json() for entry in merged]})
 
     def set_machine_committed(
         self, claim: NodeClaim, message: str, *, power_requested: bool, at: datetime | None = None

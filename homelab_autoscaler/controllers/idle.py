@@ -7,7 +7,6 @@ nodes. See docs/design/wake-on-demand.md.
 from __future__ import annotations
 
 import threading
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -15,25 +14,23 @@ import structlog
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.demand.cluster import ClusterView
-from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_released_when_idle, plan_releases
+from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, plan_releases
 from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested
+from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, IncompleteListError, Manager, Request, Result
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.idle import Candidate
@@ -112,7 +109,7 @@ class IdleReconciler:
     def _sync_scale_down_annotation(self, candidate: Candidate, node: CoreNode | None) -> None:
         """Follow a change of `wakeOnDemand.pods` on a machine that is already ready."""
         deps = self._deps
-        if node is None or source_of(candidate.claim) is not WAKE_ON_DEMAND or candidate.blocker:
+        if node is None or source_of(candidate.claim) is not WAKE_ON_DEMAND:
             return
         scheduled = deps.schedules.requires_machine(candidate.slot)
         disable = should_disable_scale_down(candidate.claim, candidate.group, scheduled=scheduled)
@@ -160,8 +157,7 @@ def find_successor(deps: ControllerDependencies, snapshot: SlotSnapshot, /, *, u
         usage = Usage(_with_current_pods(deps, view, node.name) if uncached else view, snapshot.now)
     except IncompleteListError:
         return request
-    needy = usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot))
-    return replace(request, requested_by=f"pod {needy[0].pod.key}") if needy else None
+    return request if usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot)) else None
 
 
 def _with_current_pods(deps: ControllerDependencies, view: ClusterView, node_name: str) -> ClusterView:
@@ -170,8 +166,7 @@ def _with_current_pods(deps: ControllerDependencies, view: ClusterView, node_nam
     Raises:
         ApiError: The pods could not be listed completely.
     """
-    selector = f"spec.nodeName={node_name},status.phase!=Succeeded,status.phase!=Failed"
-    current = deps.client.list_bounded(PodSummary, selector).items
+    current = deps.client.list_bounded(PodSummary, unfinished_pods_selector(node_name)).items
     uids = {pod.uid for pod in current}
     others = (
         pod for pod in view.all(PodSummary) if pod.uid not in uids and (pod.ended or pod.state.node_name != node_name)

@@ -9,6 +9,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers import (
     group,
+    idle,
     job_monitor,
     node_memory,
     observation,
@@ -76,6 +77,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     schedule.setup(manager, deps)
     shipped_schedules.setup(manager, deps)
     wake.setup(manager, deps)
+    idle.setup(manager, deps)
     if not options.dry_run:
         node_memory.setup(manager, deps)
         reclaim_controller.setup(manager, deps)

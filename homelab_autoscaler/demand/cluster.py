@@ -8,6 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from homelab_api.core import CoreNode, Job, PersistentVolume, PersistentVolumeClaim, StorageClass
+from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
@@ -39,6 +40,7 @@ WORKLOAD_KINDS: Final[tuple[type[KubeObject], ...]] = (
     PersistentVolumeClaim,
     PersistentVolume,
     StorageClass,
+    PodDisruptionBudget,
 )
 """The kinds that the operator watches, in all namespaces, only while a pool uses wake on demand."""
 VIEW_KINDS: Final = (*POOL_KINDS, CoreNode, *WORKLOAD_KINDS)
@@ -62,6 +64,10 @@ class ClusterView:
     def all(self, kind: type[T]) -> Sequence[T]:
         """Return the objects of a kind."""
         return self.objects.get(kind, ())
+
+    def replacing(self, objects: Mapping[type[KubeObject], Sequence[Any]]) -> ClusterView:
+        """Return a view in which these kinds have other objects."""
+        return ClusterView({**self.objects, **objects})
 
     @cached_property
     def storage(self) -> Storage:

@@ -106,10 +106,15 @@ def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:
     return source is WAKE_ON_DEMAND or not group.uses_cluster_autoscaler
 
 
+def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
+    """Return whether the claim is ready, and wake on demand releases it once its machine is idle."""
+    return claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
+
+
 def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
     """Return when the claim is released according to its stored condition, or None if something keeps it."""
     stored = claim.condition(ClaimCondition.IDLE)
-    if group is None or not claim.wants_machine or not is_released_when_idle(claim, group):
+    if group is None or not is_candidate(claim, group):
         return None
     if stored is None or stored.reason != NOT_NEEDED or stored.last_transition_time is None:
         return None
@@ -133,7 +138,7 @@ def plan_releases(
         for slot in view.all(Node)
         if (group := view.group_of(slot)) is not None and not slot.deleting
         for claim in view.claims_of(slot)
-        if claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
+        if is_candidate(claim, group)
     ]
     # Of the machines that are due, the empty ones go first, so that no pod is moved twice.
     candidates.sort(key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
@@ -235,4 +240,4 @@ def _earlier_releases(view: ClusterView, candidate: Candidate, now: datetime) ->
         is_same_pool = (other.namespace, other.spec.request.group) == (candidate.group.namespace, candidate.group.name)
         must_wait = candidate.evicted or (is_same_pool and not other.status.shutdown_job_name)
         if must_wait and now < released_at + _TURN_TIMEOUT:
-            yield f"machine {other.slot_name} is released first", released_at + _TURN_TIMEOUT
+            yield "another machine is released first", released_at + _TURN_TIMEOUT

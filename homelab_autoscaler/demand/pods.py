@@ -31,6 +31,7 @@ _USED_ANNOTATIONS: Final = (
     names.ANNOTATION_WAKE_SLOT,
 )
 _MAX_TEXT_LENGTH: Final = 512
+_END_PHASES: Final = frozenset({"Succeeded", "Failed"})
 
 
 class PodState(NamedTuple):
@@ -46,6 +47,8 @@ class PodState(NamedTuple):
         unschedulable_since: When the scheduler marked the pod Unschedulable. None if it is not marked.
         scheduler_message: The shortened message of that condition.
         local_volume: The name of a `hostPath` or disk-backed `emptyDir` volume that is not marked as safe, or "".
+        runs_to_completion: Whether the pod is a task, which an eviction would interrupt, and not a service.
+        ended_at: When the last container of a finished pod ended, if that is known.
         pvc_names: The pod's PersistentVolumeClaims, including those of ephemeral volumes.
         template: A digest that is the same for the replicas of a workload and for the runs of a CronJob.
         scheduled_at: When the pod was bound to its node, or None.
@@ -61,6 +64,8 @@ class PodState(NamedTuple):
     unschedulable_since: datetime | None = None
     scheduler_message: str = ""
     local_volume: str = ""
+    runs_to_completion: bool = False
+    ended_at: datetime | None = None
     pvc_names: tuple[str, ...] = ()
     template: str = ""
     scheduled_at: datetime | None = None
@@ -101,7 +106,7 @@ class PodSummary(_Summary):
     @property
     def ended(self) -> bool:
         """Whether the pod is in a terminal phase, Succeeded or Failed."""
-        return self.state.phase in {"Succeeded", "Failed"}
+        return self.state.phase in _END_PHASES
 
     @property
     def controller_kind(self) -> str:
@@ -179,6 +184,8 @@ def _state_of(pod: PodManifest) -> PodState:
         for volume in spec.volumes
         if volume.host_path or (volume.empty_dir and volume.empty_dir.medium != "Memory")
     )
+    statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
+    end_times = filter(None, (entry.state.terminated.finished_at for entry in statuses))
     return PodState(
         node_name=spec.node_name,
         phase=pod.status.phase,
@@ -189,6 +196,8 @@ def _state_of(pod: PodManifest) -> PodState:
         unschedulable_since=since,
         scheduler_message=abbreviate(message, _MAX_TEXT_LENGTH),
         local_volume=next((name for name in local_volumes if name not in safe_volumes), ""),
+        runs_to_completion=spec.restart_policy != "Always",
+        ended_at=max(end_times, default=None) if pod.status.phase in _END_PHASES else None,
         pvc_names=tuple(pvc_names(pod.name, spec.volumes)),
         template=_template_digest(spec),
         scheduled_at=(scheduled and scheduled.last_transition_time) or pod.metadata.creation_timestamp

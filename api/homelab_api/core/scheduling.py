@@ -11,7 +11,7 @@ from pydantic import Field
 
 from homelab_api.core.pod import Pod, PodCondition, PodVolume
 from homelab_api.core.storage import NodeSelector, NodeSelectorRequirement, Resources
-from homelab_api.meta import KubeModel, KubeObject, ResourceInfo
+from homelab_api.meta import KubeModel, KubeObject, ResourceInfo, Time
 
 
 class Present(KubeModel):
@@ -112,6 +112,7 @@ class SchedulingSpec(KubeModel):
 
     node_name: str = ""
     scheduler_name: str = ""
+    restart_policy: str = "Always"
     priority: int = 0
     host_network: bool = False
     containers: tuple[Container, ...] = ()
@@ -127,6 +128,18 @@ class SchedulingSpec(KubeModel):
     scheduling_gates: tuple[Present, ...] = ()
 
 
+class Termination(KubeModel):
+    """The end of a container."""
+
+    finished_at: Time | None = None
+
+
+class ContainerState(KubeModel):
+    """The state of a container. Only its end is modelled."""
+
+    terminated: Termination = Termination()
+
+
 class ContainerAllocation(KubeModel):
     """The resources that a container has. They differ from its spec while it is resized."""
 
@@ -134,6 +147,7 @@ class ContainerAllocation(KubeModel):
     resources: Resources = Resources()
     allocated_resources: dict[str, str] = Field(default_factory=dict)
     restart_count: int = 0
+    state: ContainerState = ContainerState()
 
 
 class SchedulingStatus(KubeModel):

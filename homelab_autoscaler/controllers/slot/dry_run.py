@@ -19,6 +19,7 @@ from homelab_autoscaler.controllers.claim.active import attempt_number, find_fai
 from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
+from homelab_autoscaler.demand.idle import is_candidate, plan_releases
 from homelab_autoscaler.lifecycle import conditions, events, guards, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
@@ -159,8 +160,20 @@ class _Prediction:
             grace_end = schedule.status.next_cleanup if schedule is not None and not is_killed else None
             if grace_end is not None and snapshot.now < grace_end and not deps.evictor.is_empty(snapshot.node_name):
                 self._note_delay(f"the schedule's grace period lasts until {format_time(grace_end)}", grace_end)
+        elif is_candidate(claim, snapshot.group):
+            self._follow_idle_timeout(claim)
         else:
             self._recheck(claim.spec.expires_at)
+
+    def _follow_idle_timeout(self, claim: NodeClaim) -> None:
+        deps, now = self._deps, self._snapshot.now
+        self._recheck(deps.after_retry_interval(now))  # Pods do not trigger a reconcile of the slot.
+        view = deps.workloads.view()
+        for candidate in plan_releases(view, deps.protection, now) if view else ():
+            if candidate.claim.uid == claim.uid and not candidate.needy and not candidate.blocker:
+                self._release(claim, Reason.IDLE, "no pod needs the machine")
+                if now < candidate.due_at:
+                    self._note_delay("the machine has to be idle for wakeOnDemand.idleTimeout", None)
 
     def _follow_failed_startup(self, claim: NodeClaim, job: Job) -> None:
         now = self._snapshot.now

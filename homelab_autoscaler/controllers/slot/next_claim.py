@@ -66,7 +66,7 @@ def renew_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepR
 def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     """Create the successor of the owning claim if it is due. Return whether it was created."""
     snapshot = deps.uncached_snapshots.read(*cached.key) if due_request(deps, cached) else None
-    request = due_request(deps, snapshot) if snapshot else None
+    request = due_request(deps, snapshot, uncached=True) if snapshot else None
     if snapshot is None or request is None:
         return False
     try:
@@ -77,12 +77,12 @@ def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     return True
 
 
-def due_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> ClaimRequest | None:
+def due_request(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool = False) -> ClaimRequest | None:
     """Return the successor that is to be created now, or None. This writes nothing."""
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now):
         return None  # The claim was extended, or it is the successor.
-    request = handover.find_successor_request(snapshot, RunningOperatorState(deps))
+    request = handover.find_successor_request(snapshot, RunningOperatorState(deps, uncached=uncached))
     due_at = handover.successor_due_at(snapshot, deps.settings)
     if request is None or due_at is None or snapshot.now < due_at:
         return None

@@ -34,6 +34,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
 from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.core import CoreNode, Pod
@@ -110,12 +111,19 @@ class ShutdownDrainer:
             return False
         return forces_on_timeout(snapshot, None if list_error else pods)
 
-    def step(self, snapshot: SlotSnapshot, *, already_reported: bool = False) -> DrainWait | None:
+    def step(
+        self,
+        snapshot: SlotSnapshot,
+        *,
+        already_reported: bool = False,
+        find_objection: Callable[[], DrainWait | None] = lambda: None,
+    ) -> DrainWait | None:
         """Cordon the Node and evict its pods. Return None once the drain is finished.
 
         Args:
             snapshot: The slot's snapshot, with the latest shutdown record.
             already_reported: An earlier step finished the drain and has reported the pods that remained.
+            find_objection: Called after the cordon and before any eviction. If it returns a wait, no pod is evicted.
 
         Raises:
             ConflictError: The Node changed since it was read. The next step decides again.
@@ -125,6 +133,8 @@ class ShutdownDrainer:
         if snapshot.node is not None and snapshot.needs_drain:
             cordon_error, is_denied = self._cordon(snapshot, snapshot.node, started_at)
         pods, list_error = self._list_pods(snapshot, resume=True)
+        if any(not pod.deleting for pod in pods) and (objection := find_objection()) is not None:
+            return objection
         errors = [error for error in (cordon_error, list_error) if error]
         forced_at = snapshot.shutdown_record.forced_at
         if forced_at is not None:

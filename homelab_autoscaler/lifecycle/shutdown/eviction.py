@@ -88,6 +88,11 @@ def needs_ejection(pod: Pod) -> bool:
     return pod.deleting or owner.api_version != "apps/v1" or not OBJECT_NAME.fullmatch(owner.name)
 
 
+def unfinished_pods_selector(node_name: str) -> str:
+    """Return the field selector for the Node's pods that have not finished."""
+    return f"spec.nodeName={node_name},status.phase!=Succeeded,status.phase!=Failed"
+
+
 def list_unfinished_pods(
     client: Client, node_name: str, *, resume: bool = False
 ) -> tuple[Sequence[Pod], IncompleteListError | None]:
@@ -95,9 +100,8 @@ def list_unfinished_pods(
 
     Only a caller that removes the pods may set `resume`, because the next such call skips them.
     """
-    selector = f"spec.nodeName={node_name},status.phase!=Succeeded,status.phase!=Failed"
     try:
-        return client.list_bounded(Pod, selector, resume=resume).items, None
+        return client.list_bounded(Pod, unfinished_pods_selector(node_name), resume=resume).items, None
     except IncompleteListError as error:
         return error.items, error
 

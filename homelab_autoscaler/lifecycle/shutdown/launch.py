@@ -16,20 +16,24 @@ from __future__ import annotations
 from contextlib import contextmanager
 from dataclasses import replace
 from datetime import datetime, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import conditions, events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
+from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
+from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import claim_drain_timeout, current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
@@ -44,7 +48,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _NAMESPACE_TERMINATING: Final = "NamespaceTerminating"
@@ -248,7 +251,21 @@ def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait 
         _write_record(ctx, replace(record, forced_at=snapshot.now.replace(microsecond=0)))
     # The step that finishes the drain reports any pods that remain, and the wait for volumes begins after it. Steps
     # during that wait must not report those pods again.
-    return drainer.step(replace(snapshot, slot=ctx.slot), already_reported=record.detach_started_at is not None)
+    snapshot = replace(snapshot, slot=ctx.slot)
+    return drainer.step(
+        snapshot,
+        already_reported=record.detach_started_at is not None,
+        find_objection=partial(_wait_for_successor, ctx, snapshot),
+    )
+
+
+def _wait_for_successor(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait | None:
+    """Stop the drain if a source requests the machine, for example for a pod that arrived just before the cordon."""
+    request = find_successor_request(snapshot, RunningOperatorState(ctx.deps, uncached=True))
+    if request is None:
+        return None
+    waiting = conditions.still_requested(describe_successor(snapshot, request, due_at=None))
+    return DrainWait(ctx.deps.after_requeue_delay(snapshot.now), (waiting,))
 
 
 def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
