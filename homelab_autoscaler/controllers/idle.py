@@ -17,7 +17,6 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.demand.cluster import ClusterView
 from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, plan_releases
 from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.demand.usage import Usage, is_workload
@@ -33,6 +32,7 @@ from homelab_autoscaler.slot.power_on_record import PowerOnState
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.idle import Candidate
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
@@ -147,17 +147,22 @@ def find_successor(deps: ControllerDependencies, snapshot: SlotSnapshot, /, *, u
         return None
     if snapshot.gate_blocker(node) or is_force_requested(snapshot) or deps.schedules.objection_to(snapshot, None):
         return None
-    if power_on.current_record(snapshot, deps.settings).state is PowerOnState.BY_OWNER:
+    is_owners = power_on.current_record(snapshot, deps.settings).state is PowerOnState.BY_OWNER
+    if is_owners or not _may_be_needed(deps, snapshot, uncached=uncached):
         return None
-    request = ClaimRequest(WAKE_ON_DEMAND, group.spec.max_node_provision_time)
+    return ClaimRequest(WAKE_ON_DEMAND, group.spec.max_node_provision_time)
+
+
+def _may_be_needed(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool) -> bool:
+    """Return whether a pod needs the machine. If the pods cannot be judged, every pod does."""
     view = deps.workloads.view()
-    if view is None:  # Any pod may need the machine.
-        return None if deps.evictor.is_empty(node.name) else request
+    if view is None:
+        return not deps.evictor.is_empty(snapshot.node_name)
     try:
-        usage = Usage(_with_current_pods(deps, view, node.name) if uncached else view, snapshot.now)
+        usage = Usage(_with_current_pods(deps, view, snapshot.node_name) if uncached else view, snapshot.now)
     except IncompleteListError:
-        return request
-    return request if usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot)) else None
+        return True
+    return bool(usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot)))
 
 
 def _with_current_pods(deps: ControllerDependencies, view: ClusterView, node_name: str) -> ClusterView:

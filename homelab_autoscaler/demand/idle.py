@@ -133,13 +133,13 @@ def plan_releases(
         seen_pods: Pods that have run since the last plan. Those that are no longer in the view restart the timer.
     """
     usage, seen_pods = Usage(view, now), list(seen_pods)
-    candidates = [
-        _assess(view, usage, slot, group, claim, seen_pods, now)
-        for slot in view.all(Node)
-        if (group := view.group_of(slot)) is not None and not slot.deleting
-        for claim in view.claims_of(slot)
-        if is_candidate(claim, group)
-    ]
+    candidates = []
+    for slot in view.all(Node):
+        group = view.group_of(slot)
+        for claim in view.claims_of(slot):
+            if group is not None and not slot.deleting and is_candidate(claim, group):
+                evicted, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
+                candidates.append(Candidate(slot, group, claim, evicted, usage.find_needy(slot, evicted), since))
     # Of the machines that are due, the empty ones go first, so that no pod is moved twice.
     candidates.sort(key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
     sizes = Counter(
@@ -162,28 +162,21 @@ def _timeout(group: Group) -> timedelta:
     return (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout
 
 
-def _assess(
-    view: ClusterView,
-    usage: Usage,
-    slot: Node,
-    group: Group,
-    claim: NodeClaim,
-    seen_pods: Sequence[PodSummary],
-    now: datetime,
-) -> Candidate:
-    node_name, evicted = slot.spec.kubernetes_node_name, usage.pods_to_evict(slot)
-    stored, now = claim.condition(ClaimCondition.IDLE), now.replace(microsecond=0)
+def _idle_since(usage: Usage, slot: Node, claim: NodeClaim, seen_pods: Sequence[PodSummary]) -> datetime:
+    """Return the start of the idle timeout, assuming that no pod needs the machine now."""
+    node_name, now = slot.spec.kubernetes_node_name, usage.now.replace(microsecond=0)
+    stored = claim.condition(ClaimCondition.IDLE)
     since = stored.last_transition_time if stored is not None and stored.status == "True" else None
     if since is None or since > now:
-        since = now
-    # Pods that came and went between two plans, or while the operator was not running, with the time of their end.
-    running = {pod.uid for pod in evicted}
+        return now
+    # The pods that came and went between two plans or while the operator was not running, and when they ended.
+    running = {pod.uid for pod in usage.pods_to_evict(slot)}
     past = [(pod, now) for pod in seen_pods if pod.state.node_name == node_name and pod.uid not in running]
-    past += [(pod, pod.state.ended_at) for pod in view.pods_on(node_name) if pod.state.ended_at is not None]
+    past += [(pod, pod.state.ended_at) for pod in usage.view.pods_on(node_name) if pod.state.ended_at is not None]
     for pod, ended_at in past:
         if since < ended_at <= now and is_workload(pod) and usage.find_needy(slot, [pod]):
             since = ended_at
-    return Candidate(slot, group, claim, evicted, usage.find_needy(slot, evicted), since)
+    return since
 
 
 def _find_blockers(

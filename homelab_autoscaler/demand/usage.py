@@ -55,12 +55,12 @@ class Usage:
     """Answers which pods need their machines, for one view of the cluster."""
 
     def __init__(self, view: ClusterView, now: datetime) -> None:
-        self._view = view
-        self._now = now
+        self.view = view
+        self.now = now
 
     def pods_to_evict(self, slot: Node) -> list[PodSummary]:
         """Return the pods that a drain of the slot's machine would evict."""
-        pods = self._view.pods_on(slot.spec.kubernetes_node_name)
+        pods = self.view.pods_on(slot.spec.kubernetes_node_name)
         return [pod for pod in pods if is_workload(pod) and not pod.ended and not pod.deleting]
 
     def find_needy(self, slot: Node, pods: Iterable[PodSummary]) -> list[NeedyPod]:
@@ -72,7 +72,7 @@ class Usage:
         needy, evictable = [], []
         for pod in pods:
             reason = _why_not_evictable(pod) or _why_budget_blocks(budgets[pod.uid], evictions)
-            if not reason and moved is not None and moved.came_back(pod, self._now):
+            if not reason and moved is not None and moved.came_back(pod, self.now):
                 reason = "came back after the last attempt to move it"
             if reason:
                 needy.append(NeedyPod(pod, reason))
@@ -85,7 +85,7 @@ class Usage:
     def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[NeedyPod]:
         """Place the pods on the other nodes, largest first, and yield those that are left over."""
         rooms = {name: room for name, room in self._destinations.items() if name != own_node}
-        entries = ((pod, self._view.storage.needs_of(pod)) for pod in pods)
+        entries = ((pod, self.view.storage.needs_of(pod)) for pod in pods)
         for pod, needs in sorted(entries, key=lambda entry: _size(entry[1]), reverse=True):
             fitting = (room for room in rooms.values() if not why_uncertain(needs, pod.metadata.labels, room))
             if (room := next(fitting, None)) is not None:
@@ -100,7 +100,7 @@ class Usage:
     @cached_property
     def _destinations(self) -> dict[str, Room]:
         """The room on each node that accepts pods and is expected to stay, by node name."""
-        view = self._view
+        view = self.view
         leaving = {slot.spec.kubernetes_node_name for slot in view.all(Node) if not self._stays_on(slot)}
         rooms = current_rooms(view.all(CoreNode), view.all(PodSummary))
         return {
@@ -110,10 +110,10 @@ class Usage:
         }
 
     def _stays_on(self, slot: Node) -> bool:
-        inputs = self._view.availability(slot)
+        inputs = self.view.availability(slot)
         if slot.deleting or inputs.reclaimed or find_power_cut(inputs.group) is not None:
             return False
-        return any(is_lasting(claim, self._now) for claim in inputs.claims)
+        return any(is_lasting(claim, self.now) for claim in inputs.claims)
 
     def _budgets_of(self, pod: PodSummary) -> list[PodDisruptionBudget]:
         return [
@@ -125,7 +125,7 @@ class Usage:
     @cached_property
     def _budgets_by_namespace(self) -> dict[str, list[PodDisruptionBudget]]:
         budgets = defaultdict(list)
-        for budget in self._view.all(PodDisruptionBudget):
+        for budget in self.view.all(PodDisruptionBudget):
             budgets[budget.namespace].append(budget)
         return budgets
 
