@@ -43,7 +43,7 @@ PODS_UNKNOWN: Final = new_condition(
 )
 _MAX_LISTED_PODS: Final = 3
 _SCHEDULING_WAIT: Final = timedelta(minutes=2)
-"""How long a pending pod may take to get a ready machine. If it is still pending then, it cannot use the machine."""
+"""How long pending pods may take to use a machine that has become ready, for example until a GPU is registered."""
 _TURN_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
@@ -207,16 +207,18 @@ def _find_blockers(
 
 
 def _waiting_pods(view: ClusterView, candidate: Candidate, now: datetime) -> Iterator[tuple[str, datetime]]:
-    """Yield the pending pods that the scheduler may be about to place on the machine."""
-    node, ready_at = view.node_of(candidate.slot), candidate.claim.status.ready_at or now
+    """Yield the pending pods that the scheduler may be about to place on the machine.
+
+    If the machine has been ready for a while, the scheduler has rejected it for every other unschedulable pod.
+    """
+    node, until = view.node_of(candidate.slot), (candidate.claim.status.ready_at or now) + _SCHEDULING_WAIT
     if node is None:
         return
     room = current_rooms([node], view.pods_on(node.name))[node.name]
     for pod in view.pods_on(""):
         if pod.state.unschedulable_since is None or pod.deleting or not is_workload(pod):
             continue
-        until = max(pod.metadata.creation_timestamp or ready_at, ready_at) + _SCHEDULING_WAIT
-        if now < until and (pod.state.nominated_node == node.name or not why_unfit(view.storage.needs_of(pod), room)):
+        if pod.state.nominated_node == node.name or (now < until and not why_unfit(view.storage.needs_of(pod), room)):
             yield f"pending pod {pod.key} may be about to use it", until
 
 

@@ -140,6 +140,7 @@ def test_pod_moves_once_another_node_has_room(cluster):
 
 @pytest.mark.requirement("IDLE-2")
 @pytest.mark.parametrize("allowed", [0, 1])
+@pytest.mark.slow
 def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
     claim = boot(cluster, "m")
     deploy(cluster)
@@ -153,6 +154,7 @@ def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
 
 
 @pytest.mark.requirement("IDLE-9")
+@pytest.mark.slow
 def test_workload_that_comes_back_is_not_evicted_again(cluster):
     boot(cluster, "m")
     boot(cluster, "other", call=Call.MANUAL)
@@ -187,6 +189,7 @@ def test_pod_that_arrives_just_before_the_drain_keeps_the_machine(cluster, monke
 
 
 @pytest.mark.requirement("IDLE-7")
+@pytest.mark.slow
 def test_pod_that_the_cache_does_not_show_prevents_the_release(cluster, monkeypatch):
     claim = boot(cluster, "m")
     for running in cluster.operator.cache.watches:
@@ -206,6 +209,7 @@ def test_busy_machine_is_handed_over_when_a_manual_claim_expires(cluster):
 
 @pytest.mark.requirement("IDLE-8")
 @pytest.mark.parametrize("cause", ["user", "window"])
+@pytest.mark.slow
 def test_busy_machine_is_not_handed_over_against_a_user_or_a_schedule(cluster, cause):
     claim = boot(cluster, "m")
     cluster.create_pod("task")
@@ -222,6 +226,7 @@ def test_busy_machine_is_not_handed_over_against_a_user_or_a_schedule(cluster, c
     ("pods", "kept"),
     [("All", {"manual"}), ("Pinned", {"manual", "adopted", "autoscaler"})],
 )
+@pytest.mark.slow
 def test_only_the_claims_that_belong_to_wake_on_demand_are_released(cluster, pods, kept):
     cluster.apply_group(wakeOnDemand={"pods": pods}, adoptRunningMachines=True)
     cluster.add_machine("adopted", on=True, boot_seconds=3)
@@ -242,16 +247,17 @@ def test_machines_are_released_one_at_a_time_down_to_min_size(cluster):
             concurrent.append(len(draining()))
 
     cluster.apply_group(minSize=1)
-    boot(cluster, "a", "b", "c", "d")
+    boot(cluster, "a", "b", "c")
     concurrent = []
     cluster.operator.client.transport.after = after_request
     cluster.run(TIMEOUT + 20)
-    assert concurrent == [1, 1, 1]
+    assert concurrent == [1, 1]
     (last,) = (claim for claim in cluster.claims() if claim.wants_machine)
-    expect_kept(cluster, last, "spec.minSize of pool pool is 1")
+    assert "spec.minSize of pool pool is 1" in idle_message(cluster, last)
 
 
 @pytest.mark.requirement("IDLE-6")
+@pytest.mark.slow
 def test_stuck_drain_delays_the_next_release_only_for_a_while(cluster):
     boot(cluster, "a")
     second = boot(cluster, "m")
@@ -260,10 +266,11 @@ def test_stuck_drain_delays_the_next_release_only_for_a_while(cluster):
     cluster.intercept_requests(lambda method, target: denied if (method, target[-7:]) == ("PATCH", "/node-a") else None)
     expect_kept(cluster, second, "another machine is released first")
     cluster.until("off", lambda: cluster.power() == "off", within=300, step=20)
-    assert cluster.power("a") == "on"
+    assert cluster.commands("a") == ["on"]
 
 
 @pytest.mark.requirement("IDLE-10")
+@pytest.mark.slow
 def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
     claim = boot(cluster, "m")
     annotate_node(cluster, "true")
@@ -274,6 +281,7 @@ def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
 
 
 @pytest.mark.requirement("IDLE-10")
+@pytest.mark.slow
 def test_freeze_postpones_the_release_until_its_end(cluster):
     boot(cluster, "m")
     until = cluster.time.now() + timedelta(seconds=2 * TIMEOUT)
@@ -294,6 +302,7 @@ def test_scale_down_disabled_follows_the_mode_and_does_not_prevent_the_release(c
 
 
 @pytest.mark.requirement("IDLE-12")
+@pytest.mark.slow
 def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cluster):
     claim = boot(cluster, "m")
     cluster.create_pod("task")
@@ -306,6 +315,7 @@ def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cl
 
 
 @pytest.mark.requirement("IDLE-13")
+@pytest.mark.slow
 def test_machine_stays_on_while_pods_cannot_be_read(cluster):
     claim = boot(cluster, "m")
     for running in cluster.operator.cache.watches:

@@ -41,10 +41,10 @@ def slot(name, group="pool", annotations=None):
     return make(Node, name, {"labels": {names.LABEL_GROUP: group}, "annotations": annotations or {}}, spec=spec)
 
 
-def claim(name, call="WakeOnDemand", metadata=None, idle_minutes=60, **spec):
+def claim(name, call="WakeOnDemand", metadata=None, idle_minutes=60, ready_minutes=90, **spec):
     idle = {"type": "Idle", "status": "True", "reason": "NotNeeded", "lastTransitionTime": ago(idle_minutes)}
     spec |= {"slotRef": {"name": name}, "request": {"call": call, "group": "pool"}}
-    status = {"phase": "ready", "readyAt": ago(90), "conditions": [idle]}
+    status = {"phase": "ready", "readyAt": ago(ready_minutes), "conditions": [idle]}
     return make(NodeClaim, name, metadata, spec=spec, status=status)
 
 
@@ -61,9 +61,9 @@ def pod(name="web", on="m", owner="ReplicaSet", cpu="1", metadata=None, status=N
     return make(PodSummary, name, metadata, spec=spec, status=status or {"phase": "Running"})
 
 
-def pending(minutes, **fields):
+def pending(nominated="", **fields):
     conditions = [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}]
-    return pod(on="", metadata={"creationTimestamp": ago(minutes)}, status={"conditions": conditions}, **fields)
+    return pod(on="", status={"conditions": conditions, "nominatedNodeName": nominated}, **fields)
 
 
 def annotated(key, value, **fields):
@@ -120,8 +120,8 @@ RELEASED = {
     "pod that is older than the last release": [pod(), moved(20)],
     "pod that came back long ago": [pod(metadata={"creationTimestamp": ago(1500)}), moved(1500)],
     "invalid record of moved pods": [pod(), slot("m", annotations={names.ANNOTATION_MOVED_PODS: '{"owners":[{}]}'})],
-    "pending pod that the scheduler does not place": [pending(3)],
-    "pending pod that does not fit": [pending(0, cpu="5")],
+    "pending pod that the scheduler does not place": [pending()],
+    "pending pod that does not fit": [pending(cpu="5"), claim("m", ready_minutes=1)],
     "cordoned for a day": [node("m", unschedulable=True), claim("m", idle_minutes=1441)],
     "earlier release is stuck": [released("other", 6)],
 }
@@ -171,7 +171,8 @@ KEPT = {
         NO_ROOM,
     ),
     "pod that came back": ([pod(), moved(31)], "came back"),
-    "new pending pod": ([pending(1)], "pending pod lab/web"),
+    "pending pod after the boot": ([pending(), claim("m", ready_minutes=1)], "pending pod lab/web"),
+    "nominated pod": ([pending("m", cpu="5")], "pending pod lab/web"),
     "cordoned": ([node("m", unschedulable=True)], "node m is cordoned"),
     "control plane": ([node("m", metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})], "control plane"),
     "power test": ([slot("m", annotations={names.ANNOTATION_POWER_CYCLE_TEST: "{}"})], "power test"),

@@ -1,0 +1,56 @@
+"""Scenarios in which wake on demand releases an idle machine, or keeps it for a pod."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from harness.scenarios.lifecycle import Scenario, boot
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Call, Group
+from homelab_autoscaler.runtime import MergePatch
+
+if TYPE_CHECKING:
+    from virtual.runner import VirtualPool
+
+_SERVICE_OWNER: Final = {"apiVersion": "example.org/v1", "kind": "App", "name": "web", "uid": "1", "controller": True}
+
+
+def idle_release(pool: VirtualPool, machine: str) -> None:
+    """The only pod can move to the control plane node, so the machine is released after the idle timeout."""
+    _create_pod(pool, machine, ownerReferences=[_SERVICE_OWNER])
+    _enable_wake_on_demand(pool, machine)
+    pool.until("the claim is released", lambda: not any(claim.wants_machine for claim in pool.claims()))
+
+
+def pod_arrives_after_idle_release(pool: VirtualPool, machine: str) -> None:
+    """A pod arrives just after the release, and the machine gets a new claim. It is released again after the pod."""
+    pool.after_write(lambda write: write.method == "DELETE", lambda: _create_pod(pool, machine))
+    _enable_wake_on_demand(pool, machine)
+    pool.until(
+        "the successor is ready",
+        lambda: any(claim.spec.request.call is Call.WAKE_ON_DEMAND and claim.phase == "ready" for claim in pool.claims()),
+    )
+    pool.settle()
+    pool.client.delete(Pod, "work", pool.slot(machine).namespace)  # Fails if the pod was evicted.
+    pool.until("the claim is released", lambda: not any(claim.wants_machine for claim in pool.claims()))
+
+
+def _enable_wake_on_demand(pool: VirtualPool, machine: str) -> None:
+    slot = pool.slot(machine)
+    spec = {"wakeOnDemand": {"idleTimeout": "1m"}}
+    pool.client.patch(Group, slot.group, slot.namespace, MergePatch({"spec": spec}))
+
+
+def _create_pod(pool: VirtualPool, machine: str, **metadata: object) -> None:
+    spec = {
+        "nodeName": f"node-{machine}",
+        "containers": [{"name": "c", "image": "app"}],
+        "tolerations": [{"key": "node-role.kubernetes.io/control-plane", "operator": "Exists"}],
+    }
+    pool.client.create_json(Pod, {"metadata": {"name": "work", **metadata}, "spec": spec}, pool.slot(machine).namespace)
+
+
+IDLE_SCENARIOS: Final = (
+    Scenario(idle_release, before=boot, virtual_only=True),
+    Scenario(pod_arrives_after_idle_release, before=boot, virtual_only=True, rounds=2),
+)
