@@ -20,6 +20,7 @@ def error_code(call, *arguments):
     return caught.value.code
 
 
+@pytest.mark.requirement("IDLE-15")
 def test_pool_is_hidden_while_the_operator_scales_it(env):
     env.group()
     ready, booting, _ = env.slots(3)
@@ -50,6 +51,7 @@ def test_gpu_types_include_only_offered_pools(env, pods, offered):
 
 
 @pytest.mark.parametrize("call", OWN_SOURCES)
+@pytest.mark.requirement("IDLE-16")
 def test_autoscaler_cannot_cancel_a_boot_that_the_operator_requested(env, call):
     env.group(wakeOnDemand={"pods": "Pinned"})
     claim = env.claim(env.slots(2)[0], call=call)
@@ -60,6 +62,7 @@ def test_autoscaler_cannot_cancel_a_boot_that_the_operator_requested(env, call):
 
 
 @pytest.mark.parametrize("call", OWN_SOURCES)
+@pytest.mark.requirement("IDLE-16")
 def test_deleting_a_node_that_the_operator_woke_is_an_error(env, call):
     env.group(wakeOnDemand={"pods": "Pinned"})
     claim = env.claim(env.slot("nas"), call=call, phase="ready", node_name="nas")

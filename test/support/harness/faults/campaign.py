@@ -36,6 +36,7 @@ from harness.faults.plans import (
     record_baseline,
     run_plans,
 )
+from harness.scenarios.idle import IDLE_SCENARIOS
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
 from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
@@ -56,6 +57,7 @@ ALL_SCENARIOS = (
     *DRIVER_SCENARIOS,
     *SLEEP_SCENARIOS,
     *SCHEDULE_SCENARIOS,
+    *IDLE_SCENARIOS,
     *RECLAIM_SCENARIOS,
     *MANUAL_POWER_ON_SCENARIOS,
     *UPS_SCENARIOS,
