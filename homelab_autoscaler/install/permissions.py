@@ -201,6 +201,7 @@ MANAGER_PERMISSIONS: Final = (
             *(kind.resource.group_resource for kind in spotschedules.KINDS),
         ),
     ),
+    Permission(PermissionScope.CLUSTER, "policy", "poddisruptionbudgets", ("list", "watch"), "find idle machines"),
     Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
     Permission(
         PermissionScope.CLUSTER,

@@ -18,6 +18,7 @@ import zlib
 import pytest
 from harness.faults.injector import KILL_FAULTS, Fault
 from harness.faults.plans import deduplicate_plans, generate_plans, record_baseline, run_plans
+from harness.scenarios.idle import IDLE_SCENARIOS
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
 from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
@@ -135,6 +136,16 @@ def test_fault_during_suspend_manual_power_on_or_takeover_gives_same_result_as_c
         )
         == []
     )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scenario", IDLE_SCENARIOS, ids=str)
+@pytest.mark.matrix
+def test_fault_during_idle_release_gives_same_result_as_clean_run(scenario):
+    def choose(baseline):
+        return sample_two_crashes_and_one_error(generate_plans(baseline, Fault))
+
+    assert run_three_plans(scenario, choose) == []
 
 
 @pytest.mark.slow

@@ -28,7 +28,9 @@ def pod_arrives_after_idle_release(pool: VirtualPool, machine: str) -> None:
     _enable_wake_on_demand(pool, machine)
     pool.until(
         "the successor is ready",
-        lambda: any(claim.spec.request.call is Call.WAKE_ON_DEMAND and claim.phase == "ready" for claim in pool.claims()),
+        lambda: any(
+            claim.spec.request.call is Call.WAKE_ON_DEMAND and claim.phase == "ready" for claim in pool.claims()
+        ),
     )
     pool.settle()
     pool.client.delete(Pod, "work", pool.slot(machine).namespace)  # Fails if the pod was evicted.
