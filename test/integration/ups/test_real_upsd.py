@@ -131,12 +131,12 @@ def test_machine_survives_a_flicker_is_shed_on_low_battery_and_returns(rack, ups
     upsd.set("OB", 90)
     rack.expect("OnBattery")
     assert rack.harness.commands == ["on"]
-    upsd.set("OB LB")
+    upsd.set("OB LB", 50)
     rack.expect_off()
     upsd.stop_server()
     rack.expect("Shedding", "ConnectionFailed")
     upsd.start_server()
-    upsd.set("OB", 20)
+    rack.expect("Shedding")
     upsd.set("OL CHRG")
     rack.expect("Recovering")
     assert rack.harness.commands == ["on", "off"]

@@ -42,6 +42,7 @@ class Upsd:
         self.host, self.port = host, free_port()
         self.address = f"{host}:{self.port}"
         self._server = self._driver = None
+        self._values = {"ups.status": "OL", "battery.charge": 100}
 
     def __enter__(self):
         # The path of the driver's socket is limited to about 100 bytes, which pytest's directories can exceed.
@@ -50,7 +51,6 @@ class Upsd:
         password = "".join(f"\\{letter}" for letter in PASSWORD)
         files = {
             "ups.conf": f"[{self.name}]\ndriver = dummy-ups\nport = {self._directory}/ups.dev\nmode = dummy-once\n",
-            "ups.dev": "ups.status: OL\nbattery.charge: 100\n",
             "upsd.conf": f"LISTEN {self.host} {self.port}\n",
             "upsd.users": f'[{USERNAME}]\npassword = "{password}"\nupsmon secondary\n'
             "[admin]\npassword = admin\nactions = SET FSD\n",
@@ -58,7 +58,6 @@ class Upsd:
         for name, text in files.items():
             (self._directory / name).write_text(text)
         try:
-            self.start_driver()
             self.start_server()
         except BaseException:
             self.__exit__()
@@ -67,14 +66,13 @@ class Upsd:
 
     def __exit__(self, *_):
         self.stop_server()
-        if self._driver is not None:
-            self._driver.stop()
         self._temporary.cleanup()
 
     def set(self, status, charge=None):
         """Set `ups.status`, for example to `OB LB`, and optionally `battery.charge`."""
         for variable, value in (("battery.charge", charge), ("ups.status", status)):
             if value is not None:
+                self._values[variable] = value
                 self._administer(f'SET VAR {self.name} {variable} "{value}"')
                 self._wait_for(variable, f'{value}"')
 
@@ -83,21 +81,19 @@ class Upsd:
         self._administer(f"FSD {self.name}")
 
     def start_server(self):
+        """Start the driver and the server, with the values that were set last."""
+        (self._directory / "ups.dev").write_text("".join(f"{key}: {value}\n" for key, value in self._values.items()))
+        driver_socket = self._directory / f"dummy-ups-{self.name}"
+        self._driver = self._start("dummy-ups", ["-F", "-a", self.name], driver_socket.exists)
         self._server = self._start("upsd", ["-F"], tcp_ready(self.port, self.host))
-        self._wait_for("ups.status", '"O')
+        self._wait_for("ups.status", f'{self._values["ups.status"]}"')
 
     def stop_server(self):
-        if self._server is not None:
-            self._server.stop()
-            self._server = None
-
-    def start_driver(self):
-        """Start the driver, on mains and fully charged."""
-        self._driver = self._start(
-            "dummy-ups", ["-F", "-a", self.name], (self._directory / f"dummy-ups-{self.name}").exists
-        )
-        if self._server is not None:
-            self._wait_for("ups.status", '"O')
+        """Stop the server and the driver. In NUT 2.8.0, a driver can crash after it has lost its server."""
+        for process in (self._server, self._driver):
+            if process is not None:
+                process.stop()
+        self._server = self._driver = None
 
     def stop_driver(self):
         self._driver.stop()
