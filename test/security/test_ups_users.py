@@ -46,5 +46,5 @@ def test_viewer_sees_the_ups_and_only_an_admin_resumes_it_while_it_is_unreachabl
     ("field", "value"), [("name", "rack\nFSD rack"), ("name", "rack\n"), ("address", "a@b"), ("address", "a:65536")]
 )
 def test_api_server_rejects_an_invalid_name_or_address(pool, field, value):
-    with pytest.raises(ApiError, match=rf"(?s)spec\.ups\.nut\.{field}.* is not a"):
+    with pytest.raises(ApiError, match=rf"spec\.ups\.nut\.{field}: .*not a (UPS name|valid address): use"):
         create_group(pool.client, "invalid-ups", **{field: value})
