@@ -155,6 +155,7 @@ def panel_rows() -> dict[str, list[Panel]]:
             ),
             Panel("timeseries", "Problems", conditions),
         ],
+        "Wake on demand, UPS and maintenance": _optional_feature_panels(),
         "Energy and cost": _energy_panels(),
         "Boots and shutdowns": [
             count_panel("Boots", "boot_attempts_total", "result"),
@@ -174,6 +175,31 @@ def panel_rows() -> dict[str, list[Panel]]:
             Panel("timeseries", "Time since the last watch update", silence, "s"),
         ],
     }
+
+
+def _optional_feature_panels() -> list[Panel]:
+    def per_pool(name: str) -> str:
+        return f"max by (group) ({pool_selector(name)})"
+
+    machine = "{{group}}/{{slot}}"
+    waits = {
+        f"{machine} idle": f"{gauge_query('slot_idle_release_timestamp_seconds', 'slot')} - time() > 0",
+        f"{machine} backoff": f"{gauge_query('slot_wake_backoff_end_timestamp_seconds', 'slot')} - time() > 0",
+    }
+    ups_states = {
+        "{{group}} {{state}}": gauge_query("group_ups_state", "state"),
+        "{{group}} shed claims": f"count by (group) ({gauge_query('slot_shed', 'slot')})",
+    }
+    off_for = f"time() - {gauge_query('slot_off_since_timestamp_seconds', 'slot')}"
+    ups_change = f"{per_pool('group_ups_next_change_timestamp_seconds')} - time() > 0"
+    return [
+        Panel("timeseries", "Pending pods that no machine can take", {"{{group}}": per_pool("group_unserved_pods")}),
+        Panel("timeseries", "Time until idle release or end of backoff", waits, "s"),
+        Panel("bargauge", "Top 10 by time powered off", {machine: f"topk(10, {off_for})"}, "s"),
+        Panel("timeseries", "UPS state", ups_states),
+        Panel("timeseries", "UPS charge", {"{{group}}": per_pool("group_ups_charge_ratio")}, "percentunit"),
+        Panel("timeseries", "Time until shedding or resume", {"{{group}}": ups_change}, "s"),
+    ]
 
 
 def _energy_panels() -> list[Panel]:

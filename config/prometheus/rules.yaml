@@ -196,6 +196,35 @@ spec:
             summary: Most machines in pool {{ $labels.group }} became unreachable at the same time
             description: Automatic shutdowns are delayed. Check what the machines share, such as a network switch or a circuit breaker.
             runbook_url: docs/reference/reasons.md#massfailure
+        - alert: HomelabAutoscalerUpsOnBattery
+          expr: max by (group) (homelab_autoscaler_group_ups_state{state=~"OnBattery|Shedding"}) == 1
+          labels: {severity: critical}
+          annotations:
+            summary: The UPS of pool {{ $labels.group }} is on battery
+            description: No machine is powered on, and the running machines are shed. Run "homelab-autoscaler ups status" for details.
+            runbook_url: docs/guides/monitoring.md#upsonbattery
+        - alert: HomelabAutoscalerUpsBlocked
+          expr: max by (group) (homelab_autoscaler_group_condition{condition="UpsBlocked",status="True"}) == 1
+          labels: {severity: critical}
+          annotations:
+            summary: Pool {{ $labels.group }} is on battery and cannot shed its machines
+            description: The machines lose power when the battery is empty. End the freeze or the dry run.
+            runbook_url: docs/reference/reasons.md#upsblocked
+        - alert: HomelabAutoscalerUpsUnreachable
+          expr: max by (group) (homelab_autoscaler_group_condition{condition="UpsUnreachable",status="True"}) == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: The UPS of pool {{ $labels.group }} cannot be read
+            description: The operator notices neither a power cut nor its end. Run "homelab-autoscaler ups status" to see the cause.
+            runbook_url: docs/reference/reasons.md#upsunreachable
+        - alert: HomelabAutoscalerMaintenanceBootFailed
+          expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="MaintenanceBootFailed"}) == 1
+          labels: {severity: warning}
+          annotations:
+            summary: Machine {{ $labels.slot }} did not boot for its maintenance wake
+            description: The machine may also fail to boot when it is needed. Run "homelab-autoscaler explain {{ $labels.slot }}" for details.
+            runbook_url: docs/reference/reasons.md#maintenancebootfailed
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           expr: max by (group) (homelab_autoscaler_group_condition{condition="AutoscalerConnected",reason="Disconnected"}) == 1
           for: 5m

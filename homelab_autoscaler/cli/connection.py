@@ -37,7 +37,7 @@ from homelab_autoscaler.runtime.cache import ApiListWatch
 from homelab_autoscaler.runtime.client import Transport
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime import ClientConfig, Clock
@@ -139,14 +139,18 @@ def _describe_server(config: ClientConfig) -> str:
     return f"the API server {config.host} (from {config.source})"
 
 
-def _complete_names(ctx: typer.Context, kind: type[KubeObject]) -> list[str]:
-    """Return the names of a kind's objects for shell completion, or nothing if the cluster is not available."""
+def complete_from_cluster(ctx: typer.Context, find: Callable[[Cluster], Iterable[str]]) -> list[str]:
+    """Return the results of `find` for shell completion, or nothing if the cluster is not available."""
     flags = ctx.params
     try:
         with open_cluster(flags.get("kubeconfig"), flags.get("context"), flags.get("namespace")) as cluster:
-            return sorted({obj.name for obj in cluster.search(kind)})
+            return sorted(set(find(cluster)))
     except CommandError:
         return []
+
+
+def _complete_names(ctx: typer.Context, kind: type[KubeObject]) -> list[str]:
+    return complete_from_cluster(ctx, lambda cluster: (obj.name for obj in cluster.search(kind)))
 
 
 def complete_machines(ctx: typer.Context) -> list[str]:

@@ -14,7 +14,12 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
-from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase
+from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase, UpsState
+from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.maintenance.record import MaintenanceRecord
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
+from homelab_autoscaler.views.ups import ups_report
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
@@ -103,6 +108,8 @@ class FleetCollector(Collector):
         yield from _attempt_metrics(slots, fleet.claims)
         yield from energy_families(slots, fleet.groups, fleet.leader_period)
         yield from _pool_metrics(fleet)
+        yield from _ups_metrics(fleet, slots)
+        yield from _wake_metrics(fleet, slots)
         yield _gauge(  # The label is the node, because a Cluster API machine has no slot.
             "node_agent_not_ready",
             "1 for each node whose machine has killIfCommands and no ready reclaim agent",
@@ -255,6 +262,77 @@ def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
         "1 for each condition of a pool, with its status (True, False, Unknown) and reason",
         ("group", "condition", "status", "reason"),
         (((pool, c.type, c.status, c.reason), 1) for pool, status in status_by_pool.items() for c in status.conditions),
+    )
+
+
+def _ups_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
+    reports = [(fleet.label.for_group(group), ups) for group in fleet.groups if (ups := ups_report(group))]
+    yield _gauge(
+        "group_ups_state",
+        f"1 for the state of a pool's UPS. States: {', '.join(UpsState)}",
+        ("group", "state"),
+        (((pool, ups.state), 1) for pool, ups in reports),
+    )
+    yield _gauge(
+        "group_ups_charge_ratio",
+        "Last known charge of a pool's UPS, from 0 to 1",
+        ("group",),
+        (((pool,), ups.charge / 100) for pool, ups in reports if ups.charge is not None),
+    )
+    yield _gauge(
+        "group_ups_next_change_timestamp_seconds",
+        "On battery, when shedding begins at the latest. While recovering, when the pool resumes at the earliest",
+        ("group",),
+        (((pool,), ups.next_change.at.timestamp()) for pool, ups in reports if ups.next_change),
+    )
+    yield _gauge(
+        "slot_shed",
+        "1 for each machine whose shed claim is created again after a power cut",
+        ("group", "slot"),
+        ((slot_labels, 1) for slot_labels, slot in slots if ShedRecord.read(slot)),
+    )
+
+
+def _wake_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
+    reports = ((fleet.label.for_group(group), wake_on_demand_report(group)) for group in fleet.groups)
+    yield _gauge(
+        "group_unserved_pods",
+        "Pending pods that no machine with wake on demand can take. Several pools can count the same pod",
+        ("group",),
+        (((pool,), report.unserved_pods) for pool, report in reports if report and report.unserved_pods is not None),
+    )
+    yield _gauge(
+        "slot_wake_backoff_end_timestamp_seconds",
+        "When the last backoff ends for pods that woke a machine and did not run. It can be in the past",
+        ("group", "slot"),
+        (
+            (slot_labels, max(backoff.until for backoff in backoffs.values()).timestamp())
+            for slot_labels, slot in slots
+            if (backoffs := WakeRecord.read(slot).backoffs)
+        ),
+    )
+    groups = {(group.namespace, group.name): group for group in fleet.groups}
+    claims = {(claim.namespace, claim.slot_name): claim for claim in fleet.claims if claim.wants_machine}
+    yield _gauge(
+        "slot_idle_release_timestamp_seconds",
+        "When wake on demand releases a machine that is idle",
+        ("group", "slot"),
+        (
+            (slot_labels, idle.release_at.timestamp())
+            for slot_labels, slot in slots
+            if (idle := idle_report(claims.get((slot.namespace, slot.name)), groups.get((slot.namespace, slot.group))))
+            and idle.release_at
+        ),
+    )
+    yield _gauge(
+        "slot_off_since_timestamp_seconds",
+        "Since when a machine in a pool with maintenance wake has been off",
+        ("group", "slot"),
+        (
+            (slot_labels, record.off_since.timestamp())
+            for slot_labels, slot in slots
+            if (record := MaintenanceRecord.read(slot)) and not record.was_on
+        ),
     )
 
 

@@ -12,10 +12,11 @@ import orjson
 
 from homelab_api.fivespot.v1beta1 import MachineReason
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import GroupCondition
+from homelab_api.v2alpha1 import GroupCondition, SlotCondition
 from homelab_autoscaler.claim.lookup import related_slot_name
 from homelab_autoscaler.claim.status import WARNING_CONDITIONS
 from homelab_autoscaler.lifecycle.events import CERTIFICATE_EXPIRING, MACHINE_RECLAIMED, POWER_MISMATCH
+from homelab_autoscaler.ups import events as ups
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -30,6 +31,10 @@ DEDUPE_SECONDS_BY_REASON: Final[dict[str, float]] = {
     GroupCondition.MASS_FAILURE: _HOUR,
     MACHINE_RECLAIMED: _HOUR / 6,
     CERTIFICATE_EXPIRING: 12 * _HOUR,
+    # Each change of state has one event. A long period would hide a second power cut.
+    **dict.fromkeys((ups.ON_BATTERY, ups.SHEDDING, ups.POWER_RESTORED, ups.RESUMED, ups.BLOCKED), 60.0),
+    ups.UNREACHABLE: _HOUR,
+    SlotCondition.MAINTENANCE_BOOT_FAILED: 6 * _HOUR,
 }
 """The event reasons that cause a notification, each with the seconds for which duplicates are suppressed."""
 _MAX_SUMMARY_TITLES: Final = 10

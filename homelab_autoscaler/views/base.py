@@ -1,6 +1,8 @@
 """The base class of all dataclasses that the JSON API serves."""
 
-from pydantic import ConfigDict
+from typing import Any
+
+from pydantic import ConfigDict, TypeAdapter
 from pydantic.alias_generators import to_camel
 
 
@@ -11,3 +13,8 @@ class JsonView:
     __pydantic_config__ = ConfigDict(
         alias_generator=to_camel, use_attribute_docstrings=True, json_schema_serialization_defaults_required=True
     )
+
+
+def to_json(view: JsonView | None) -> Any:
+    """Return a view as plain data, in the form that the JSON API serves."""
+    return view and TypeAdapter(type(view)).dump_python(view, mode="json", by_alias=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from dataclasses import replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
@@ -25,6 +26,8 @@ from homelab_autoscaler.views.energy import last_claim_figures
 from homelab_autoscaler.views.explain import explain_slot
 from homelab_autoscaler.views.explain_details import job_state
 from homelab_autoscaler.views.history import recent_boots, status_transitions
+from homelab_autoscaler.views.machine import group_by_slot
+from homelab_autoscaler.views.ups import ups_report
 from homelab_autoscaler.views.models import ClaimReport, JobReport, MachineDetail
 from homelab_autoscaler.views.reports import DECISION_KINDS, claim_report, machine_energy, machine_report
 from homelab_autoscaler.views.text import CommandBuilder
@@ -87,9 +90,11 @@ class MachineDetailReader:
         explanation = None
         if slot_snapshot:
             commands = CommandBuilder(flags=self._flags, namespace=machine.slot.namespace)
-            explanation = explain_slot(slot_snapshot, self._settings, commands, schedule_text, closed_schedule)
+            others = _other_slots_of_pool(machine, snapshot, self._settings)
+            explanation = explain_slot(slot_snapshot, self._settings, commands, schedule_text, closed_schedule, others)
         return MachineDetail(
             machine=report,
+            ups=ups_report(machine.group),
             explanation=explanation,
             transitions=status_transitions(machine.slot),
             boots=recent_boots(machine.slot),
@@ -106,19 +111,8 @@ class MachineDetailReader:
         heartbeat = Heartbeat.UNKNOWN
         with contextlib.suppress(ApiError, DeadlineExceededError):
             heartbeat = read_heartbeat(self._heartbeat, claim, node)
-        return SlotSnapshot(
-            slot=machine.slot,
-            group=machine.group,
-            claims=tuple(machine.claims),
-            reclaim=machine.reclaim,
-            node=node,
-            jobs=tuple(machine.jobs),
-            heartbeat=heartbeat,
-            now=machine.at,
-            power_off_wait=self._settings.power_off_wait,
-            identity=identities.check(machine.slot, node),
-            schedules=tuple(machine.schedules),
-        )
+        identity = identities.check(machine.slot, node)
+        return replace(machine.slot_snapshot(self._settings), node=node, heartbeat=heartbeat, identity=identity)
 
     def _job_report(self, job: Job, machine: MachineObjects) -> JobReport:
         message = ""
@@ -148,6 +142,12 @@ class MachineDetailReader:
                     first_line = redact_command_line(message).strip().partition("\n")[0]
                     return sanitize_message(first_line, _MAX_MESSAGE_LENGTH) or f"exit code {exit_code}"
         return ""
+
+
+def _other_slots_of_pool(machine: MachineObjects, snapshot: PoolSnapshot, settings: Settings) -> Iterator[SlotSnapshot]:
+    for other in group_by_slot(snapshot):
+        if other.group is machine.group and other.key != machine.key:
+            yield other.slot_snapshot(settings)
 
 
 def _claim_reports(machine: MachineObjects) -> Iterator[ClaimReport]:

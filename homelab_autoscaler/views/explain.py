@@ -18,14 +18,17 @@ from homelab_api.v2alpha1 import (
     DisplayStatus,
     OnDrainTimeout,
     PowerState,
+    Reason,
+    GroupCondition,
     ReclaimCondition,
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
+from homelab_autoscaler.claim.deadlines import cordon_extension_end
 from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, source_of
-from homelab_autoscaler.claim.transitions import can_hand_over
+from homelab_autoscaler.claim.transitions import end_reason, can_hand_over
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
@@ -44,12 +47,18 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.ups.state import resume_annotation
+from homelab_autoscaler.demand.idle import is_released_when_idle
+from homelab_autoscaler.views.maintenance import maintenance_report
+from homelab_autoscaler.views.explain_pool import pool_conditions, describe_requesters, pool_deadlines, pool_outlook
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -57,8 +66,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _NO_HEARTBEAT_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.POWERING_OFF, DisplayStatus.UNKNOWN})
+_NOT_STARTED_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.PENDING})
 _RELEASED_STATUSES: Final = frozenset({DisplayStatus.SCALING_DOWN, DisplayStatus.DRAINING, DisplayStatus.KEPT_ON})
 _CONFIG_ERRORS: Final = frozenset({SlotCondition.UNKNOWN_GROUP, SlotCondition.INVALID_SLOT})
+_RELEASE_CAUSES: Final = {Reason.IDLE: "no pod needed it", Reason.UPS_SHED: "its claim was shed in a power cut"}
 
 
 def explain_slot(
@@ -67,6 +78,7 @@ def explain_slot(
     commands: CommandBuilder,
     schedule_text: str = "",
     closed_schedule: ClosedSchedule | None = None,
+    others: Iterable[SlotSnapshot] = (),
 ) -> Explanation:
     """Explain the state of a slot's machine.
 
@@ -76,20 +88,24 @@ def explain_slot(
         commands: Builds the suggested commands.
         schedule_text: The state of the slot's schedule, or "" if it has none.
         closed_schedule: Why the schedule forbids a claim now, or None if it allows one.
+        others: The other slots of the pool. They are read only if a maintenance wake is due.
     """
     snapshot = replace(snapshot, dry_run=is_pool_in_dry_run(snapshot.group))
     if snapshot.needs_takeover:
         return _explain_takeover(snapshot, settings, commands, schedule_text)
     status = _current_status(snapshot, settings)
     summary = _summary(snapshot, status, settings)
+    maintenance = maintenance_report(snapshot, settings, others)
+    next_step = _next_step_for_owner(snapshot, status) or _next_step(snapshot, status, closed_schedule)
+    deadlines = (*_deadlines(snapshot, status, settings), *pool_deadlines(snapshot, maintenance))
     return Explanation(
         namespace=snapshot.slot.namespace,
         name=snapshot.slot.name,
         status=status,
         summary=summary,
         conditions=tuple(line for line in condition_lines(_abnormal_conditions(snapshot)) if line.text not in summary),
-        next=_next_step_for_owner(snapshot, status) or _next_step(snapshot, status, closed_schedule),
-        deadlines=tuple(_deadlines(snapshot, status, settings)),
+        next=" ".join([next_step, *pool_outlook(snapshot, maintenance)]),
+        deadlines=tuple(sorted(deadlines, key=lambda deadline: deadline.at)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
         details=detail_lines(snapshot, settings, schedule_text),
     )
@@ -160,10 +176,12 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
 def _why_unclaimed(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
     if claim is None:
-        return "it has no claim"
+        return "its claim was shed in a power cut" if ShedRecord.read(snapshot.slot) else "it has no claim"
     if claim.wants_machine:
         return "it was released before its new claim was created"
-    return f"its claim failed ({claim.status.reason})" if claim.phase is ClaimPhase.FAILED else "its claim was released"
+    if claim.phase is ClaimPhase.FAILED:
+        return f"its claim failed ({claim.status.reason})"
+    return _RELEASE_CAUSES.get(end_reason(claim), "its claim was released")
 
 
 def _describe_boot(snapshot: SlotSnapshot) -> str:
@@ -190,10 +208,12 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         return "The slot is being deleted. It disappears once the machine is off."
     if _is_job_stuck(snapshot):
         return "Its power Job cannot start. The Job continues once you fix the cause."
+    if find_power_cut(snapshot.group) and status in _NOT_STARTED_STATUSES and snapshot.power is not PowerState.ON:
+        return "It stays off until the power cut is over."
     is_claimed = claim is not None and claim.wants_machine
     if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
         return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
-    stays_off = "It stays off until Cluster Autoscaler, a schedule or a user claims it."
+    stays_off = f"It stays off until {describe_requesters(snapshot.group)} claims it."
     if snapshot.slot.spec.paused:
         stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
     elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
@@ -237,6 +257,8 @@ def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
         stays_on = "It stays on until its claim expires."
     elif claim is not None and carries_request(snapshot.slot, claim):
         stays_on = "It stays on until its claim is released. If the claim fails, the operator claims it again."
+    elif claim is not None and is_released_when_idle(claim, snapshot.group):
+        stays_on = "It stays on until no pod has needed it for the pool's idleTimeout."
     elif claim is not None and not source_of(claim).protects_from_scale_down:
         stays_on = "It stays on until Cluster Autoscaler scales it down or you release its claim."
     return stays_on
@@ -254,7 +276,9 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     )
     if is_booting and claim is not None and claim.spec.deadline_at:
         yield Deadline(claim.spec.deadline_at, "The claim fails if the node is not ready by then.")
-    if claim is not None and claim.wants_machine and claim.spec.expires_at and not snapshot.unsupported_spec:
+    if claim is not None and (extended_until := cordon_extension_end(claim, snapshot.node, snapshot.now)):
+        yield Deadline(extended_until, "The claim expires even if the node is still cordoned.")
+    elif claim is not None and claim.wants_machine and claim.spec.expires_at and not snapshot.unsupported_spec:
         at_expiry = replace(snapshot, now=max(snapshot.now, claim.spec.expires_at))
         yield Deadline(claim.spec.expires_at, _describe_expiry(at_expiry, claim.uid, settings))
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
@@ -294,11 +318,17 @@ def _actions(
         yield Action("To let the operator act, set the Helm value dryRun=false", None)
     elif freeze is not None and freeze.cause is FreezeCause.FROZEN:
         yield Action("End the freeze now", commands.own("unfreeze", slot.group))
+    if snapshot.group is not None and resume_annotation(snapshot.group):
+        yield Action("If mains power is back, end the power cut", commands.own("ups", "resume", slot.group))
     yield from _status_actions(snapshot, status, commands)
     if status in {DisplayStatus.RECLAIMED, DisplayStatus.UNMANAGED}:
         return
     if claim is not None and claim.wants_machine:
         yield Action("Release the claim, which drains and powers off the machine", commands.own("unclaim", slot.name))
+    elif ShedRecord.read(slot):
+        yield Action("Leave the machine off after the power cut", commands.own("unclaim", slot.name))
+    elif (cut := find_power_cut(snapshot.group)) and cut.forbids_claims:
+        yield Action("Show what the pool is waiting for", commands.own("ups", "status"))
     elif find_claim_to_renew(slot, snapshot.claims):
         yield Action("Try again now", commands.own("claim", slot.name, *(["--force"] if closed_schedule else [])))
         yield Action("Stop requesting the machine", commands.own("unclaim", slot.name))
@@ -369,4 +399,4 @@ def _abnormal_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     ]
     return [
         entry for entry in conditions if entry.reason != FreezeCause.FROZEN and entry.type != ClaimCondition.NO_DEADLINE
-    ]
+    ] + pool_conditions(snapshot.group)

@@ -7,7 +7,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_autoscaler.lifecycle.snapshot import recorded_node_name
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, recorded_node_name
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.lifecycle.snapshot_readers import (
     node_name_of_slot,
     slot_of_claim,
@@ -23,6 +25,7 @@ if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import KubeObject
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+    from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 T = TypeVar("T")
@@ -60,17 +63,33 @@ class MachineObjects:
         """Return whether the snapshot read all of these kinds."""
         return self.unread.isdisjoint(kinds)
 
+    def slot_snapshot(self, settings: Settings) -> SlotSnapshot:
+        """Return the objects as the controllers see them, without the node's heartbeat and identity check."""
+        return SlotSnapshot(
+            slot=self.slot,
+            group=self.group,
+            claims=tuple(self.claims),
+            reclaim=self.reclaim,
+            node=self.node,
+            jobs=tuple(self.jobs),
+            heartbeat=Heartbeat.UNKNOWN,
+            now=self.at,
+            power_off_wait=settings.power_off_wait,
+            schedules=tuple(self.schedules),
+        )
+
     @property
     def version(self) -> Hashable:
         """A cache key that changes when one of the objects changes, and at the start of every minute.
 
-        The Group's status is excluded, so that an update of its counters does not invalidate every machine.
+        Of the Group's status, only a power cut counts, so that its counters do not invalidate every machine.
         """
         objects = (self.slot, self.reclaim, self.node, *self.claims, *self.jobs, *self.schedules)
         group_meta = self.group.metadata if self.group else None
         return (
             *(obj.metadata.resource_version if obj else None for obj in objects),
             (group_meta.uid, group_meta.generation, *group_meta.annotations.items()) if group_meta else None,
+            find_power_cut(self.group),
             self.duplicate_slots,
             self.pod_count,
             self.unread,

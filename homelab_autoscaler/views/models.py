@@ -77,13 +77,89 @@ class Span(JsonView):
 
 
 @dataclass(frozen=True, slots=True)
+class Line(JsonView):
+    """A text with a title."""
+
+    title: str
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Deadline(JsonView):
+    """Something that happens at a known time."""
+
+    at: datetime
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class UpsReport(JsonView):
+    """The UPS of a pool."""
+
+    state: str
+    """Unknown, Mains, OnBattery, Shedding or Recovering. The last state continues while the UPS is unreachable."""
+    summary: str
+    """The state and the charge, in words."""
+    power_cut: bool
+    """Whether the UPS keeps the pool's machines from being powered on."""
+    since: datetime | None
+    """When the state began."""
+    charge: int | None
+    """The last known charge in percent."""
+    unreachable_since: datetime | None
+    next_change: Deadline | None
+    """On battery, when shedding begins at the latest. While recovering, when the pool resumes at the earliest."""
+    warnings: tuple[Line, ...]
+    """The conditions UpsBlocked and UpsUnreachable, if they are true."""
+
+
+@dataclass(frozen=True, slots=True)
+class WakeOnDemandReport(JsonView):
+    """The wake on demand of a pool."""
+
+    pods: str
+    """All or Pinned."""
+    idle_timeout_seconds: float
+    unserved_pods: int | None
+    """The number of pending pods that no machine can take."""
+
+
+@dataclass(frozen=True, slots=True)
+class IdleReport(JsonView):
+    """When wake on demand releases a machine."""
+
+    release_at: datetime | None
+    """Null unless the machine is idle and nothing else keeps it on."""
+    kept_on_by: str | None
+    """The first pods that need the machine and why, or what else keeps it on."""
+
+
+@dataclass(frozen=True, slots=True)
+class MaintenanceReport(JsonView):
+    """A machine's running or next maintenance wake."""
+
+    next_at: datetime | None
+    """When the next wake may begin. Null if it is due, the machine is on, or the windows are invalid."""
+    due: bool
+    blocked_by: str | None
+    """What would prevent a wake now."""
+    running: bool
+    ends_at: datetime | None
+    """When the running wake ends. Null until the machine is ready."""
+    extended_until: datetime | None
+    """While another controller cordons the node: when the running wake ends at the latest."""
+    failed: bool
+    """Whether a maintenance boot has failed, and no boot has succeeded since."""
+
+
+@dataclass(frozen=True, slots=True)
 class ClaimReport(JsonView):
     """A NodeClaim: a request for a machine to be on."""
 
     name: str
     phase: str
     source: str | None
-    """What requested the machine: IncreaseSize (Cluster Autoscaler), Schedule, Manual or Adopt."""
+    """What requested the machine: for example IncreaseSize (Cluster Autoscaler), WakeOnDemand, Schedule or Manual."""
     requester: str
     """Who requested the machine, in words."""
     reason: str | None
@@ -150,6 +226,13 @@ class MachineReport(JsonView):
     exhausted: bool
     claim: ClaimReport | None
     schedule: ScheduleReport | None
+    idle: IdleReport | None
+    """Null unless the machine has a claim that wake on demand releases."""
+    wake_backoff_until: datetime | None
+    """Until when some pods do not wake the machine, because it was powered on for them and they did not run."""
+    maintenance: MaintenanceReport | None
+    shed: bool
+    """Whether a claim was shed in a power cut, and is created again when the pool resumes."""
     energy: EnergyReport
     timeline: tuple[Span, ...]
     """The display statuses of the last 24 hours, oldest first, as far as the slot's history covers them."""
@@ -163,6 +246,8 @@ class GroupReport(JsonView):
     namespace: str
     name: str
     health: str | None
+    wake_on_demand: WakeOnDemandReport | None
+    ups: UpsReport | None
     counts: Counts
     energy: EnergyReport
 
@@ -181,22 +266,6 @@ class PoolReport(JsonView):
     """The number of entries in `problems`. Null if a resource that could add entries was not read."""
     reclaims: tuple[ReclaimReport, ...] | None
     schedules: tuple[ScheduleReport, ...] | None
-
-
-@dataclass(frozen=True, slots=True)
-class Line(JsonView):
-    """A text with a title."""
-
-    title: str
-    text: str
-
-
-@dataclass(frozen=True, slots=True)
-class Deadline(JsonView):
-    """Something that happens at a known time."""
-
-    at: datetime
-    text: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -267,6 +336,8 @@ class MachineDetail(JsonView):
     """All information about one machine. Lists are ordered newest first."""
 
     machine: MachineReport
+    ups: UpsReport | None
+    """The UPS of the machine's pool."""
     explanation: Explanation | None
     """Null if a resource that the explanation needs could not be read."""
     transitions: tuple[Transition, ...]

@@ -23,6 +23,8 @@ from homelab_autoscaler.views.reports import (
     machine_report,
     schedule_report,
 )
+from homelab_autoscaler.views.demand import wake_on_demand_report
+from homelab_autoscaler.views.ups import ups_report
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator, Sequence
@@ -117,13 +119,21 @@ def _build_or_report(obj: KubeObject, build: Callable[[], R], problems: list[Pro
 
 def _group_reports(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> Iterator[GroupReport]:
     """Yield a report for each Group, including empty ones, and for each missing Group that a slot names."""
-    health = {(group.namespace, group.name): group.status.health for group in snapshot.groups}
-    members: dict[tuple[str, str], list[_CachedReport]] = {key: [] for key in health}
+    groups = {(group.namespace, group.name): group for group in snapshot.groups}
+    members: dict[tuple[str, str], list[_CachedReport]] = {key: [] for key in groups}
     for entry in entries:
         members.setdefault((entry.report.namespace, entry.report.group), []).append(entry)
     for key in sorted(members):
         energy = energy_report(sum_energy([entry.energy for entry in members[key]]))
-        yield GroupReport(*key, health.get(key), _count_machines(members[key], snapshot), energy)
+        group = groups.get(key)
+        yield GroupReport(
+            *key,
+            health=group.status.health if group else None,
+            wake_on_demand=wake_on_demand_report(group),
+            ups=ups_report(group),
+            counts=_count_machines(members[key], snapshot),
+            energy=energy,
+        )
 
 
 def _count_machines(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> Counts:

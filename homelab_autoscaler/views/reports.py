@@ -46,7 +46,7 @@ def machine_report(
     slot = machine.slot
     claim = machine.claim
     slot_schedules = SlotSchedules(schedule_cache)
-    summary = summarize_slot(machine, slot_schedules)
+    summary = summarize_slot(machine, slot_schedules, settings)
     schedule = effective_schedule(machine.schedules)
     claim_conditions = claim.status.conditions if claim else ()
     blockers = blocking_conditions(slot, SlotCondition, [*claim_conditions, *slot.status.conditions])
@@ -66,6 +66,10 @@ def machine_report(
         exhausted=is_exhausted(slot.status.last_claim, machine.at, settings),
         claim=claim_report(claim, machine) if claim else None,
         schedule=schedule_report(schedule, schedule_cache, machine.at) if schedule else None,
+        idle=summary.idle,
+        wake_backoff_until=summary.wake_backoff_until,
+        maintenance=summary.maintenance,
+        shed=summary.shed,
         energy=energy_report(energy),
         timeline=status_timeline(slot, machine.at),
         problems=blockers,

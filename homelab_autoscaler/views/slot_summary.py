@@ -21,11 +21,17 @@ from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
+from homelab_autoscaler.views.maintenance import maintenance_report
 
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_autoscaler.views.models import IdleReport, MaintenanceReport
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 _BLOCKING_CONDITIONS = (
@@ -36,6 +42,7 @@ _BLOCKING_CONDITIONS = (
     SlotCondition.POWER_FLAPPING,
     SlotCondition.POWERS_ON_BY_ITSELF,
     SlotCondition.EXHAUSTED,
+    SlotCondition.MAINTENANCE_BOOT_FAILED,
     SlotCondition.PROTECTED,
     SlotCondition.WRONG_MACHINE,
     SlotCondition.DRAIN_BLOCKED,
@@ -66,6 +73,7 @@ class SlotSummary:
         claim_deleting: Whether that claim is being deleted.
         since: When the display status last changed, or None if none was ever reported.
         reason: Why the slot has this status, or what it is waiting for.
+        shed: Whether a shed claim is created again after a power cut.
     """
 
     slot: str
@@ -77,15 +85,20 @@ class SlotSummary:
     claim_deleting: bool
     since: datetime | None
     reason: str
+    idle: IdleReport | None
+    wake_backoff_until: datetime | None
+    maintenance: MaintenanceReport | None
+    shed: bool
 
 
 def summarize_slots(snapshot: PoolSnapshot) -> list[SlotSummary]:
     """Return one row per slot, sorted by namespace, pool and name."""
-    slot_schedules = SlotSchedules(ScheduleStateCache())
-    return [summarize_slot(machine, slot_schedules) for machine in group_by_slot(snapshot)]
+    # The operator's settings are not known here, so use the defaults.
+    slot_schedules, settings = SlotSchedules(ScheduleStateCache()), Settings.model_construct()
+    return [summarize_slot(machine, slot_schedules, settings) for machine in group_by_slot(snapshot)]
 
 
-def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules) -> SlotSummary:
+def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules, settings: Settings) -> SlotSummary:
     """Return the row for one slot. `slot_schedules` evaluates whether its schedule's window is open."""
     slot, claim = machine.slot, machine.claim
     reason = _blocking_reason(slot, claim) or _status_reason(machine, slot_schedules)
@@ -93,6 +106,13 @@ def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules) -> Sl
         # A condition such as Exhausted must not hide that the operator keeps trying.
         waiting = (entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED)
         reason = next(waiting, f"requested by a user; {reason}")
+    idle, shed = idle_report(claim, machine.group), claim is None and ShedRecord.read(slot) is not None
+    has_read = machine.has_read(NodeClaim, CoreNode)
+    maintenance = maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None
+    shed_note = "its shed claim is created again when the pool resumes" if shed else ""
+    backoff_until = max(backoff_ends(slot, machine.at).values(), default=None)
+    backoff_note = f"some pods cannot wake it until {_format_time(backoff_until)}" if backoff_until and not claim else ""
+    notes = (reason, shed_note, backoff_note, _idle_note(idle), _maintenance_note(maintenance))
     return SlotSummary(
         slot=slot.name,
         group=slot.group,
@@ -102,8 +122,33 @@ def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules) -> Sl
         claim=claim.name if claim else "",
         claim_deleting=claim is not None and claim.deleting,
         since=slot.status.display_status_since,
-        reason=reason,
+        reason="; ".join(filter(None, notes)),
+        idle=idle,
+        wake_backoff_until=backoff_until,
+        maintenance=maintenance,
+        shed=shed,
     )
+
+
+def _idle_note(idle: IdleReport | None) -> str:
+    if idle is None:
+        return ""
+    # The operator separates the pods with semicolons. `explain` shows all of them.
+    return f"idle, released {_format_time(idle.release_at)}" if idle.release_at else (idle.kept_on_by or "").split(";")[0]
+
+
+def _maintenance_note(maintenance: MaintenanceReport | None) -> str:
+    if maintenance is None:
+        return ""
+    if maintenance.extended_until:
+        return f"the maintenance wake lasts until the node is uncordoned, at most {_format_time(maintenance.extended_until)}"
+    if maintenance.next_at:
+        return f"next maintenance wake {_format_time(maintenance.next_at)}"
+    return "a maintenance wake is due" if maintenance.due else ""
+
+
+def _format_time(at: datetime) -> str:
+    return f"{at:%a %d %b %H:%M} UTC"
 
 
 def _describe_power(machine: MachineObjects) -> str:
@@ -148,6 +193,8 @@ def _blocking_reason(slot: Node, claim: NodeClaim | None) -> str:
 def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:
     if machine.slot.spec.paused:
         return "paused, so it is not offered for claims"
+    if find_power_cut(machine.group):
+        return "stays off during the power cut"
     if cordon := find_cordon_obstacle(machine.slot, machine.group, machine.node):
         return f"not offered for claims, because {cordon.message}"
     closed_schedule = slot_schedules.find_closed(machine.schedules, machine.at)
@@ -184,7 +231,7 @@ def _describe_request(machine: MachineObjects) -> str:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         request = "powered on after a power test" if is_restored else "adopted while running"
     expires_at = claim.spec.expires_at
-    return f"{request} until {expires_at:%a %d %b %H:%M} UTC" if expires_at else request
+    return f"{request} until {_format_time(expires_at)}" if expires_at else request
 
 
 def _format_pod_count(count: int | None) -> str:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.core import Pod
 from homelab_autoscaler.claim.lookup import related_slot_name
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 
@@ -57,8 +58,11 @@ class RecentEvents:
     def record(self, obj: KubeObject, recorded: RecordedEvent) -> None:
         """Store an event. An event that repeats the previous one replaces it.
 
-        An event about a claim, a reclaim or a schedule is also stored for the slot that the object refers to.
+        An event about a claim, a reclaim or a schedule is also stored for the slot that the object refers to. Events
+        about pods are dropped, because a reader of the web UI may have no access to their namespaces.
         """
+        if obj.resource.kind == Pod.resource.kind:
+            return
         slot = related_slot_name(obj)
         at = recorded.at.astimezone(UTC).replace(microsecond=0)
         event = RecentEvent(

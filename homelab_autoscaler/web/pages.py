@@ -20,6 +20,7 @@ from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.models import MachineReport, PoolReport
 from homelab_autoscaler.views.pool import PoolReporter
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
+from homelab_autoscaler.views.ups import ups_report
 from homelab_autoscaler.web.rendering import html_page, render
 from homelab_autoscaler.web.streams import MAX_STREAMS, EventStreams, encode_event
 
@@ -162,6 +163,7 @@ class OverviewPage:
         """
         events = self._source.events
         yield "data_warning", "shared", self._source.data_status()  # The banner about incomplete or stale data.
+        yield "power_cuts", "shared", [(group.name, group.ups) for group in report.groups if group.ups]
         shown_events = _ShownEvents(events.latest()[:_EVENTS_SHOWN], events.since) if events else None
         yield "events", "shared", shown_events
         yield "totals", "pool", (report.counts, report.energy)
@@ -265,7 +267,7 @@ class MachinePages:
             return HTTPStatus.NOT_FOUND, render("machine", "missing", namespace, name).encode()
         events = _ShownEvents(source.events.of_slot(namespace, name), source.events.since) if source.events else None
         data_status = source.data_status()
-        version = (machine.version, events, data_status)
+        version = (machine.version, ups_report(machine.group), events, data_status)
         cached = self._rendered.get(machine.key)
         if cached is None or cached.version != version:
             detail = self._details.read(machine, snapshot)

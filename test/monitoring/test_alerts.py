@@ -34,6 +34,7 @@ def manager_case(series, minute, labels, bad, good):
 
 LEADER_SERIES = 'leader_election_master_status{{name="homelab-autoscaler",pod="{}"}}'.format
 WEBHOOK_SERIES = f'controller_runtime_webhook_requests_total{{{{{NAMESPACE_SELECTOR},code="{{}}"}}}}'.format
+UPS_SERIES = 'homelab_autoscaler_group_ups_state{{group="pool",state="{}"}}'.format
 NAMESPACE_LABELS = {"namespace": "homelab-autoscaler-system"}
 CASES = {
     # (first firing minute, expected labels, series that trigger the alert, series that do not)
@@ -66,7 +67,7 @@ CASES = {
     ),
     **{
         name: slot_case(name, 0)
-        for name in ("NeedsHuman", "PowerMismatch", "PowerFlapping", "PowersOnByItself", "Exhausted")
+        for name in ("NeedsHuman", "PowerMismatch", "PowerFlapping", "PowersOnByItself", "Exhausted", "MaintenanceBootFailed")
     },
     **{name: slot_case(name, 15) for name in ("PowerUnknown", "InvalidSlot", "UnknownGroup", "RequestDenied")},
     **{name: slot_case(name, 5) for name in ("WrongMachine", "Protected")},
@@ -95,6 +96,14 @@ CASES = {
         {f'homelab_autoscaler_node_agent_not_ready{{node="desk",pod="{pod}"}}': "1x90" for pod in "ab"},
         {'homelab_autoscaler_node_agent_not_ready{node="desk",pod="a"}': "1 1 stale"},
     ),
+    "UpsOnBattery": (
+        0,
+        {"group": "pool"},
+        {UPS_SERIES("OnBattery"): "1 1 stale", UPS_SERIES("Shedding"): "_ _ 1x90"},
+        {UPS_SERIES("Recovering"): "1 1 stale", UPS_SERIES("Mains"): "_ _ 1x90"},
+    ),
+    "UpsBlocked": pool_case("UpsBlocked", 0, 'status="True"', 'status="False"'),
+    "UpsUnreachable": pool_case("UpsUnreachable", 5, 'status="True"', 'status="False"'),
     "MassFailure": pool_case("MassFailure", 0, 'status="True"', 'status="False"'),
     "ClusterAutoscalerDisconnected": pool_case(
         "AutoscalerConnected", 5, 'reason="Disconnected"', 'reason="NeverCalled"'

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 import pytest
 import yaml
 from devices.process import ServerProcess, tcp_ready
-from monitoring_config import ALERTS, ROOT, RULE_FILE, panel_queries, variable_selectors
+from monitoring_config import OPTIONAL_METRICS, ALERTS, ROOT, RULE_FILE, panel_queries, variable_selectors
 from prometheus_client.parser import text_string_to_metric_families
 
 from homelab_api.v2alpha1 import Node, SlotPhase
@@ -125,7 +125,9 @@ def demo(tmp_path_factory):
 
 
 def test_every_dashboard_query_returns_data(demo):
-    assert [title for title, _, expression in panel_queries() if not demo.ever(expression)] == []
+    assert [title for title, _, expression in panel_queries() if not demo.ever(expression)] == [
+        title for title, _, expression in panel_queries() if OPTIONAL_METRICS.search(expression)
+    ]
     offered = {
         label: demo.get(f"label/{label}/values", **{"match[]": selector})
         for label, selector in variable_selectors().items()
@@ -172,7 +174,8 @@ def test_metrics_docs_match_exported_metrics(demo):
     for name, kind, labels, meaning in rows:
         assert (exported[name].type, exported[name].documentation) == (kind, meaning)
         # The demo keeps no Node objects.
-        needs_series = labels.startswith("`group`") and not name.endswith("_node_powered_off")
+        is_optional = name.endswith("_node_powered_off") or OPTIONAL_METRICS.search(name)
+        needs_series = labels.startswith("`group`") and not is_optional
         assert exported[name].samples or not needs_series, f"the day has no series of {name}"
         for sample in exported[name].samples:
             assert sample.labels.keys() - {"le"} == set(re.findall(r"`(\w+)`", labels)), name

@@ -16,13 +16,14 @@ from homelab_autoscaler.cli.connection import (
     ContextOption,
     KubeconfigOption,
     NamespaceOption,
+    complete_from_cluster,
     complete_machines,
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import warn
 from homelab_autoscaler.cli.lookup import list_slot_schedules, unreconciled_slots_warning
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
-from homelab_autoscaler.cli.output.status_table import format_age
+from homelab_autoscaler.cli.output.status_table import format_deadline
 from homelab_autoscaler.cli.program import as_invoked, program_name
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
@@ -33,6 +34,14 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.views.explain import explain_slot
 from homelab_autoscaler.views.explain_capi import explain_capi_machine
 from homelab_autoscaler.views.models import Explanation
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.cli.pods import find_pod, is_pod_reference, pending_pod_references
+from homelab_autoscaler.demand.cluster import read_cluster_view
+from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.views.base import to_json
+from homelab_autoscaler.views.explain_pod import PodExplanation, explain_pod, explain_pod_partly
 from homelab_autoscaler.views.text import CommandBuilder
 
 if TYPE_CHECKING:
@@ -41,13 +50,20 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.cluster import Cluster
 
 
+def _complete(ctx: typer.Context, incomplete: str) -> list[str]:
+    if not is_pod_reference(incomplete):
+        return [*complete_machines(ctx), *(["pod/"] if incomplete else [])]
+    return complete_from_cluster(ctx, lambda cluster: pending_pod_references(cluster, incomplete))
+
+
 def explain(
     machines: Annotated[
         list[str],
         typer.Argument(
             metavar="MACHINE",
-            help="Names of machines, or sm/NAME for the machine of a ScheduledMachine.",
-            autocompletion=complete_machines,
+            help="Names of machines, sm/NAME for the machine of a ScheduledMachine, or pod/NAME or "
+            "pod/NAMESPACE/NAME for a pod.",
+            autocompletion=_complete,
         ),
     ],
     *,
@@ -61,11 +77,16 @@ def explain(
 ) -> None:
     """Show why a machine is on or off, what happens next, and what you can do.
 
+    For a pod, it shows why the pod does or does not wake each machine. The pod is found in any namespace.
+
     This command changes nothing. With --output, it prints one object, or a list under "items" for several machines.
 
     Examples:
         # Find out why a machine is still on
         homelab-autoscaler explain mini-1
+
+        # Find out why a pending pod wakes no machine
+        homelab-autoscaler explain pod/jellyfin-0
 
         # Explain two machines, with the details for a bug report
         homelab-autoscaler explain mini-1 mini-2 -v
@@ -74,12 +95,12 @@ def explain(
         homelab-autoscaler explain mini-1 -o json
     """
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        explanations = [_explain_machine(cluster, name) for name in dict.fromkeys(machines)]
+        explanations = [_explain_pod(cluster, name) if is_pod_reference(name) else _explain_machine(cluster, name) for name in dict.fromkeys(machines)]
         now = cluster.clock.now()
     if output is None:
         typer.echo("\n\n---\n\n".join(format_explanation(entry, now, verbose=verbose) for entry in explanations))
         return
-    items = TypeAdapter(list[Explanation]).dump_python(explanations, mode="json", by_alias=True)
+    items = [to_json(entry) for entry in explanations]
     print_data(items[0] if len(machines) == 1 else {"items": items}, output)
 
 
@@ -91,42 +112,60 @@ def _explain_machine(cluster: Cluster, name: str) -> Explanation:
         return explain_capi_machine(target, commands)
     warn(unreconciled_slots_warning(client, [target], target.namespace))
     heartbeat = HeartbeatTracker(client, clock, settings.heartbeat_timeout)
-    identities = IdentityChecker.from_lists(client.list(Node, target.namespace).items, client.list(CoreNode).items)
+    slots = client.list(Node, target.namespace).items
+    identities = IdentityChecker.from_lists(slots, client.list(CoreNode).items)
     reader = UncachedSnapshotReader(client, heartbeat, clock, settings.power_off_wait, identities)
-    snapshot = reader.read(target.namespace, target.name)
+
+    def read(slot: Node) -> SlotSnapshot | None:
+        snapshot = reader.read(slot.namespace, slot.name)
+        return snapshot and replace(snapshot, schedules=tuple(list_slot_schedules(client, slot)))
+
+    snapshot = read(target)
     if snapshot is None:  # The slot was deleted after the lookup above.
         raise cluster.not_found("machine", name, [])
-    schedules, slot_schedules = list_slot_schedules(client, target), SlotSchedules(ScheduleStateCache())
-    schedule_text = slot_schedules.describe(schedules, snapshot.now)
-    closed_schedule = slot_schedules.find_closed(schedules, snapshot.now)
-    return explain_slot(
-        replace(snapshot, schedules=tuple(schedules)), settings, commands, schedule_text, closed_schedule
-    )
+    slot_schedules = SlotSchedules(ScheduleStateCache())
+    schedule_text = slot_schedules.describe(snapshot.schedules, snapshot.now)
+    closed_schedule = slot_schedules.find_closed(snapshot.schedules, snapshot.now)
+    others = (read(slot) for slot in slots if slot.group == target.group and slot.name != target.name)
+    return explain_slot(snapshot, settings, commands, schedule_text, closed_schedule, filter(None, others))
 
 
-def format_explanation(explanation: Explanation, now: datetime, *, verbose: bool = False) -> str:
+def _explain_pod(cluster: Cluster, reference: str) -> PodExplanation:
+    client, commands = cluster.client, CommandBuilder(program_name(), cluster.flags)
+    found = find_pod(cluster, reference)
+    pod = client.get(PodSummary, found.name, found.namespace)
+    groups: list[Group] = []
+    try:
+        groups = replace(cluster, namespace=None).search(Group)
+        namespaces = {group.namespace for group in groups}
+        view = read_cluster_view(client, namespaces.pop() if len(namespaces) == 1 else None)
+    except ForbiddenError as error:
+        return explain_pod_partly(pod, groups, str(error), commands)
+    return explain_pod(pod, view, read_settings(flag_values={}), commands, cluster.clock.now())
+
+
+def format_explanation(explanation: Explanation | PodExplanation, now: datetime, *, verbose: bool = False) -> str:
     """Return an explanation as text. Lines are not wrapped, so that commands can be copied."""
-    deadlines = [f"At {_format_deadline(entry.at, now)}: {entry.text}" for entry in explanation.deadlines]
     actions = [
         f"{action.description}:\n    {action.command}" if action.command else f"{action.description}."
         for action in explanation.actions
     ]
-    width = max(len(line.title) for line in explanation.details) + len(":")
-    sections = {
-        "Conditions": [f"{line.title}: {line.text}" for line in explanation.conditions],
-        "What happens next": [explanation.next, *deadlines],
-        "What you can do": actions,
-        "Details": [f"{line.title + ':':{width}}  {line.text}" for line in explanation.details if verbose],
-    }
+    sections = {"Conditions": [f"{line.title}: {line.text}" for line in explanation.conditions]}
+    if isinstance(explanation, PodExplanation):
+        sections["Other machines" if explanation.machine else "Machines"] = [
+            f"{entry.name} {entry.reason}." + (f"\n    {entry.fix}." if entry.fix else "")
+            for entry in explanation.machines
+        ]
+        sections["What you can do"] = actions
+    else:
+        width = max(len(line.title) for line in explanation.details) + len(":")
+        sections |= {
+            "What happens next": [explanation.next, *(format_deadline(entry, now) for entry in explanation.deadlines)],
+            "What you can do": actions,
+            "Details": [f"{line.title + ':':{width}}  {line.text}" for line in explanation.details if verbose],
+        }
     paragraphs = ["\n  ".join([f"{heading}:", *lines]) for heading, lines in sections.items() if lines]
     return as_invoked("\n\n".join([explanation.summary, *paragraphs]))
-
-
-def _format_deadline(deadline: datetime, now: datetime) -> str:
-    seconds_left = (deadline - now).total_seconds()
-    relative = f"in {format_age(seconds_left)}" if seconds_left >= 0 else f"{format_age(-seconds_left)} ago"
-    day = "" if deadline.date() == now.date() else f"{deadline:%Y-%m-%d} "
-    return f"{day}{deadline:%H:%M:%S} UTC ({relative})"
 
 
 app = single_command_app(explain)

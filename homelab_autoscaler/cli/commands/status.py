@@ -28,6 +28,7 @@ from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.output.formats import OutputFormat, OutputFormatOption, print_data, print_table
 from homelab_autoscaler.cli.output.status_table import (
     capi_table,
+    format_deadline,
     machine_rows,
     pool_table,
     powered_on_machines,
@@ -41,9 +42,13 @@ from homelab_autoscaler.views.snapshot import (
     read_pool_snapshot,
     read_remaining_objects,
 )
+from homelab_api.v2alpha1 import WakeFor
+from homelab_autoscaler.views.demand import wake_on_demand_report
+from homelab_autoscaler.views.ups import ups_report
+from homelab_autoscaler.views.base import to_json
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
     from datetime import datetime
 
     from rich.console import RenderableType
@@ -178,17 +183,29 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
         where = f" in namespace {namespace}" if namespace else ""
         return Text(as_invoked(f"No machines found{where}. To add some, run `homelab-autoscaler init`."))
     lines = [
-        Text.assemble(
-            "Pool ",
-            (group.name if namespace else f"{group.namespace}/{group.name}", "bold"),
-            f": {_describe_counts(group)}",
-            (_freeze_note(group, snapshot.at), "bold cyan"),
-        )
+        line
         for group in sorted(snapshot.groups, key=lambda group: (group.namespace, group.name))
+        for line in _pool_lines(group, group.name if namespace else f"{group.namespace}/{group.name}", snapshot.at)
     ]
     table = pool_table(snapshot, wide=wide, with_namespace=namespace is None)
     pools = Stack(*lines, Text(), table) if lines else table
     return Stack(pools, Text(), capi) if capi_machines else pools
+
+
+def _pool_lines(group: Group, name: str, now: datetime) -> Iterator[Text]:
+    """Yield a pool's summary line, and indented lines for wake on demand and its UPS."""
+    yield Text.assemble("Pool ", (name, "bold"), f": {_describe_counts(group)}", (_freeze_note(group, now), "bold cyan"))
+    if demand := wake_on_demand_report(group):
+        pods = "all pods" if demand.pods == WakeFor.ALL else "pods that are tied to one machine"
+        yield Text(f"  Wake on demand: for {pods}, idle timeout {format_age(demand.idle_timeout_seconds)}")
+        if demand.unserved_pods:
+            advice = "Run `homelab-autoscaler explain pod/NAME`."
+            yield Text(as_invoked(f"    Pending pods that no machine can take: {demand.unserved_pods}. {advice}"), "yellow")
+    if ups := ups_report(group):
+        yield Text(f"  UPS: {ups.summary}", "bold red" if ups.power_cut else "")
+        if ups.next_change:
+            yield Text(f"    {format_deadline(ups.next_change, now)}")
+        yield from (Text(as_invoked(f"    {line.title}: {line.text}"), "red") for line in ups.warnings)
 
 
 def _describe_counts(group: Group) -> str:
@@ -220,6 +237,8 @@ def _status_json(snapshot: PoolSnapshot) -> JsonObject:
             "health": group.status.health,
             "frozen": find_active_freeze(group, snapshot.at) is not None,
             "dryRun": is_pool_in_dry_run(group),
+            "wakeOnDemand": to_json(wake_on_demand_report(group)),
+            "ups": to_json(ups_report(group)),
         }
         for group in snapshot.groups
     ]
@@ -235,6 +254,10 @@ def _status_json(snapshot: PoolSnapshot) -> JsonObject:
             "claim": summary.claim or None,
             "since": format_time(summary.since) if summary.since else None,
             "message": summary.reason,
+            "idle": to_json(summary.idle),
+            "wakeBackoffUntil": summary.wake_backoff_until and format_time(summary.wake_backoff_until),
+            "maintenance": to_json(summary.maintenance),
+            "shed": summary.shed,
         }
         for slot, summary in machine_rows(snapshot)
     ]

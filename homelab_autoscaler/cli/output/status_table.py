@@ -18,16 +18,18 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.views.machine import group_by_slot
-from homelab_autoscaler.views.slot_summary import SlotSummary, summarize_slot
+from homelab_autoscaler.views.slot_summary import SlotSummary, summarize_slots
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from datetime import datetime
 
     from rich.console import RenderableType
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.views.models import Deadline
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 STATUS_STYLES: Final[dict[str, str]] = {
@@ -51,8 +53,8 @@ _POWER_LABELS: Final = {str(power): reason for power, reason in wording.POWER_RE
 
 def machine_rows(snapshot: PoolSnapshot) -> list[tuple[Node, SlotSummary]]:
     """Return each slot with its summary, sorted by namespace, pool and name."""
-    schedules = SlotSchedules(ScheduleStateCache())
-    return [(machine.slot, summarize_slot(machine, schedules)) for machine in group_by_slot(snapshot)]
+    slots = sorted(snapshot.slots, key=lambda slot: (slot.namespace, slot.group, slot.name))
+    return list(zip(slots, summarize_slots(snapshot), strict=True))
 
 
 def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bool = False) -> Table:
@@ -67,6 +69,8 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
         "CLAIM": wide,
         "NODE": wide,
         "PHASE": wide,
+        "RELEASE IN": wide and any(group.spec.wake_on_demand for group in snapshot.groups),
+        "MAINTENANCE IN": wide and any(group.spec.maintenance for group in snapshot.groups),
         "SINCE": True,
     }
     table = plain_table(*(header for header, shown in is_shown.items() if shown))
@@ -80,12 +84,18 @@ def pool_table(snapshot: PoolSnapshot, *, wide: bool = False, with_namespace: bo
             "CLAIM": f"{summary.claim} (released)" if summary.claim_deleting else summary.claim,
             "NODE": slot.spec.kubernetes_node_name,
             "PHASE": summary.phase,
+            "RELEASE IN": _time_until(summary.idle.release_at if summary.idle else None, snapshot.at),
+            "MAINTENANCE IN": _time_until(summary.maintenance.next_at if summary.maintenance else None, snapshot.at),
             "SINCE": format_age((snapshot.at - summary.since).total_seconds()) if summary.since else None,
         }
         styles = {"STATUS": STATUS_STYLES.get(summary.status, "")}
         row = [Text(cell or "-", styles.get(header, "")) for header, cell in cells.items() if is_shown[header]]
         table.add_row(*row, Text(as_invoked(summary.reason)))
     return table
+
+
+def _time_until(at: datetime | None, now: datetime) -> str | None:
+    return format_age((at - now).total_seconds()) if at else None
 
 
 def capi_table(machines: list[ScheduledMachine], *, with_namespace: bool) -> Table:
@@ -120,6 +130,14 @@ def format_age(seconds: float) -> str:
             text = f"{total // unit_seconds}{unit}"
             return f"{text}{remainder}{small_unit}" if remainder else text
     return f"{total}s"
+
+
+def format_deadline(deadline: Deadline, now: datetime) -> str:
+    """Format a deadline like `At 09:30:00 UTC (in 5m): The freeze ends.`."""
+    at, seconds_left = deadline.at, (deadline.at - now).total_seconds()
+    relative = f"in {format_age(seconds_left)}" if seconds_left >= 0 else f"{format_age(-seconds_left)} ago"
+    day = "" if at.date() == now.date() else f"{at:%Y-%m-%d} "
+    return f"At {day}{at:%H:%M:%S} UTC ({relative}): {deadline.text}"
 
 
 ON: Final = "on"

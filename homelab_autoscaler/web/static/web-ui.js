@@ -67,7 +67,7 @@ async function apply({ instance, number, parts }, loaded) {
   if (loaded || (instance === shown.instance && number <= Number(shown.number))) return;
   if (shown.row) {
     // This is the page of one machine. It is not updated from fragments.
-    if (!parts || shown.row in parts || parts.events || parts.data_warning) await load();
+    if (!parts || shown.row in parts || parts.events || parts.data_warning || parts.power_cuts) await load();
   } else if (parts && instance === shown.instance && number === Number(shown.number) + 1) {
     for (const [id, html] of Object.entries(parts)) patch(document.getElementById(id), parse(html).firstElementChild);
     shown.number = number;

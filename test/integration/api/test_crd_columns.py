@@ -140,8 +140,9 @@ def test_deleting_claim_shows_time_since_deletion(api, base_path):
 def test_group_columns_show_sizes(table):
     frozen = {**TRANSITION_TIME, "type": "Frozen", "status": "True", "reason": "Frozen", "message": "until 18:00"}
     status = {"slots": 3, "on": 1, "off": 2, "target": 0, "health": "healthy", "lastScaleAction": "1 -> 0"}
-    status["conditions"] = [frozen]
-    (row,) = table("groups", {"kind": "Group", "metadata": {"name": "rack"}, "spec": {}, "status": status})
+    status |= {"conditions": [frozen], "ups": {"state": "OnBattery", "charge": 80}, "wakeOnDemand": {"unservedPods": 2}}
+    spec = {"wakeOnDemand": {}, "maintenance": {"afterOff": "14d"}}
+    (row,) = table("groups", {"kind": "Group", "metadata": {"name": "rack"}, "spec": spec, "status": status})
     assert row.pop("Age")
     assert row == {
         "Name": "rack",
@@ -153,6 +154,11 @@ def test_group_columns_show_sizes(table):
         "Frozen": "True",
         "LastScale": None,
         "Last-Action": "1 -> 0",
+        "UPS": "OnBattery",
+        "Charge": 80,
+        "Wake-For": "All",
+        "Unserved": 2,
+        "Maintenance": "14d",
     }
 
 

@@ -68,7 +68,8 @@ def test_documented_events_are_sent_once_per_slot_and_day(receiver):
     sender = NotifierHarness(receiver.url)
     with run_in_thread(sender.run):
         for _ in range(2):
-            for reason in ("ClaimFailed", *listed):
+            for reason in listed:
+                sender.emit("ClaimFailed")
                 sender.emit(reason)
                 sender.emit(
                     reason,
@@ -77,8 +78,8 @@ def test_documented_events_are_sent_once_per_slot_and_day(receiver):
                     request={"call": "Manual", "group": "g"},
                     slotRef={"name": "desk-2"},
                 )
-            assert received(receiver, "reason", len(listed)) == listed
-            sender.clock.step(86400)
+                assert received(receiver, "reason", 1) == [reason]
+                sender.clock.step(86400)
 
 
 def test_machine_without_slot_is_reported_through_its_schedule(receiver):

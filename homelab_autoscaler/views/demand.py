@@ -1,0 +1,38 @@
+"""Shows what wake on demand has stored on pools, slots and claims. It reads no pods."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.v2alpha1 import ClaimCondition
+from homelab_autoscaler.demand.idle import is_released_when_idle, release_due_at
+from homelab_autoscaler.views.models import IdleReport, WakeOnDemandReport
+from homelab_autoscaler.demand.backoff import WakeRecord
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
+
+
+def idle_report(claim: NodeClaim | None, group: Group | None) -> IdleReport | None:
+    """Return when wake on demand releases the claim, or what keeps it. None if wake on demand does not release it."""
+    if claim is None or not claim.wants_machine or not is_released_when_idle(claim, group):
+        return None
+    release_at, condition = release_due_at(claim, group), claim.condition(ClaimCondition.IDLE)
+    return IdleReport(release_at, sanitize_message(condition.message) if condition and not release_at else None)
+
+
+def wake_on_demand_report(group: Group | None) -> WakeOnDemandReport | None:
+    """Return the pool's wake on demand, or None if the pool does not use it."""
+    if group is None or (spec := group.spec.wake_on_demand) is None:
+        return None
+    status = group.status.wake_on_demand
+    return WakeOnDemandReport(spec.pods, spec.idle_timeout.total_seconds(), status.unserved_pods if status else None)
+
+
+def backoff_ends(slot: Node, now: datetime) -> dict[str, datetime]:
+    """Return, for each namespace with pods that may not wake the machine now, when its last backoff ends."""
+    backoffs = sorted(WakeRecord.read(slot).active(now).items(), key=lambda item: item[1].until)
+    return {key.partition("/")[0]: backoff.until for key, backoff in backoffs}

@@ -1,0 +1,148 @@
+"""Explains why a pod does or does not wake a machine. `WakePlanner` decides, and this module adds the fixes."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import sanitize_message
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.demand.plan import WakePlanner
+from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.views.base import JsonView
+from homelab_autoscaler.views.explain_pool import pool_conditions
+from homelab_autoscaler.views.models import Action, Line
+from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
+from homelab_autoscaler.views.text import condition_lines, sentence
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from datetime import datetime
+
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.views.text import CommandBuilder
+
+_FIXES: Final = {
+    "does not match the pod's": "Change the pod, or add the label to nodeLabels of the slot or the Group",
+    "has the taint": "Add a toleration to the pod",
+    "has too (little|many)": "Lower the requests of the pod, or correct spec.nodeCapacity of the slot",
+    r"has no \S+$": "If the machine has this resource, add it to spec.nodeCapacity of the slot",
+    "already uses host port": "Change or remove the pod's hostPort",
+    "(cannot use the|has no) volume|is not the node that": "Use a volume that this machine can reach",
+    "is excluded by the pod's": f"Change the annotation {names.ANNOTATION_WAKE_SLOT} or {names.ANNOTATION_WAKE_POOL}",
+    "wakes only for pods": f"Select the node by {names.LABEL_HOSTNAME}, or set the pool's wakeOnDemand.pods to All",
+    ".* reached its maxSize": "Raise spec.maxSize of the Group",
+    "is in a pool without": "Set spec.wakeOnDemand in the Group",
+    "is in a frozen pool": "Unfreeze the pool",
+    "is in backoff": "Find out why those pods did not run. To skip the wait, claim the machine",
+    "is already on": "Fix what the scheduler reports",
+    "is (outside the windows|unavailable|cordoned|not responding)|has (its kill switch|an invalid|just failed)": (
+        "For the fix, run `{explain}`"
+    ),
+}
+"""The fix for each reason of the planner, by a regular expression for the start of that reason."""
+
+
+@dataclass(frozen=True, slots=True)
+class MachineVerdict(JsonView):
+    """Why a machine is not woken for a pod."""
+
+    name: str
+    reason: str
+    fix: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class PodExplanation(JsonView):
+    """Why a pod does or does not wake a machine, as `explain pod/NAME` shows it."""
+
+    namespace: str
+    name: str
+    summary: str
+    machine: str | None
+    """The machine that the pod runs on, wakes or waits for."""
+    machines: tuple[MachineVerdict, ...]
+    """The other machines."""
+    conditions: tuple[Line, ...]
+    actions: tuple[Action, ...]
+
+
+def explain_pod(
+    pod: PodSummary, view: ClusterView, settings: Settings, commands: CommandBuilder, now: datetime
+) -> PodExplanation:
+    """Explain a pod with the limits that the running operator reports in the status of its pools."""
+    groups = view.all(Group)
+    verdict = WakePlanner(view, reported_trigger(groups), settings, now).explain(pod)
+    bound = (slot for slot in view.all(Node) if slot.spec.kubernetes_node_name == pod.state.node_name)
+    slot = verdict.slot or next(bound, None)
+    actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
+    if pod.state.unschedulable_since is not None:
+        actions += _actions_without_wake_on_demand(groups, commands)
+    return PodExplanation(
+        namespace=pod.namespace,
+        name=pod.name,
+        summary=_summary(pod, verdict.message),
+        machine=slot.name if slot else None,
+        machines=tuple(_verdict(name, reason, commands) for name, reason in sorted(verdict.machines.items())),
+        conditions=tuple(_conditions(pod, groups)),
+        actions=(*actions, _describe_action(pod, commands)),
+    )
+
+
+def explain_pod_partly(
+    pod: PodSummary, groups: Sequence[Group], denial: str, commands: CommandBuilder
+) -> PodExplanation:
+    """Explain a pod to a user who may not list all that the planner needs. `denial` is the API server's message."""
+    ignored = reported_trigger(groups).why_ignored(pod)
+    verdict = f"it wakes no machine, because {ignored}"
+    if not ignored:
+        verdict = "it is unschedulable. Its events show what the operator has decided"
+    denied = Line("Forbidden", sentence(sanitize_message(f"the pod cannot be compared with the machines: {denial}")))
+    conditions = () if ignored else (denied, *_conditions(pod, groups))
+    actions = (_describe_action(pod, commands),)
+    return PodExplanation(pod.namespace, pod.name, _summary(pod, verdict), None, (), conditions, actions)
+
+
+def reported_trigger(groups: Sequence[Group]) -> Trigger:
+    """Return the limits that the operator reports, or the defaults if it reports none."""
+    status = next((group.status.wake_on_demand for group in groups if group.status.wake_on_demand), None)
+    return Trigger(tuple(status.namespaces), status.priority_cutoff) if status else Trigger()
+
+
+def _summary(pod: PodSummary, verdict: str) -> str:
+    return sanitize_message(f"Pod {pod.key}: {verdict}.")
+
+
+def _verdict(name: str, reason: str, commands: CommandBuilder) -> MachineVerdict:
+    fix = next((fix for pattern, fix in _FIXES.items() if re.match(pattern, reason)), None)
+    explain = commands.own("explain", name.rpartition("/")[2])  # The name can be `namespace/name`.
+    return MachineVerdict(name, sanitize_message(reason), fix and fix.format(explain=explain))
+
+
+def _conditions(pod: PodSummary, groups: Sequence[Group]) -> Iterator[Line]:
+    if pod.state.unschedulable_since is None:
+        return
+    if pod.state.scheduler_message:
+        yield Line("Unschedulable", sanitize_message(pod.state.scheduler_message))
+    for group in (group for group in groups if group.spec.wake_on_demand is not None):
+        yield from condition_lines(pool_conditions(group))
+        if is_pool_in_dry_run(group):
+            yield Line("DryRun", f"No machine of pool {group.name} is powered on. Set the Helm value dryRun=false.")
+        elif group.status.wake_on_demand is None:
+            text = f"The operator has not reported on pool {group.name}. Run `homelab-autoscaler doctor`."
+            yield Line("NotReconciled", text)
+
+
+def _actions_without_wake_on_demand(groups: Sequence[Group], commands: CommandBuilder) -> Iterator[Action]:
+    if all(group.spec.wake_on_demand is None for group in groups):
+        for group in groups:
+            patch = commands.kubectl_on("patch", group, "--type=merge", "-p", '{"spec":{"wakeOnDemand":{}}}')
+            yield Action(f"Let the operator scale pool {group.name} instead of Cluster Autoscaler", patch)
+
+
+def _describe_action(pod: PodSummary, commands: CommandBuilder) -> Action:
+    return Action("Read the events of the pod", commands.kubectl("describe", "pod", pod.name, "-n", pod.namespace))

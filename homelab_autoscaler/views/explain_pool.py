@@ -1,0 +1,73 @@
+"""The parts of a machine's explanation that follow from its pool's wake on demand, UPS and maintenance settings."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import GroupCondition
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.views.demand import backoff_ends, idle_report
+from homelab_autoscaler.views.models import Deadline
+from homelab_autoscaler.views.text import sentence
+from homelab_autoscaler.views.ups import ups_report
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.views.models import MaintenanceReport
+
+_POOL_CONDITIONS: Final = frozenset(
+    {
+        GroupCondition.POWER_CUT,
+        GroupCondition.UPS_BLOCKED,
+        GroupCondition.UPS_UNREACHABLE,
+        GroupCondition.INVALID_MAINTENANCE,
+    }
+)
+
+
+def pool_conditions(group: Group | None) -> list[Condition]:
+    """Return the pool's notices and problems that affect each of its machines."""
+    conditions = GroupCondition.abnormal(group.status.conditions if group else ())
+    return [entry for entry in conditions if entry.type in _POOL_CONDITIONS]
+
+
+def describe_requesters(group: Group | None) -> str:
+    """Return who may request a machine of the pool, as the subject of a sentence."""
+    if group is None or group.spec.wake_on_demand is None:
+        return "Cluster Autoscaler, a schedule or a user"
+    if group.uses_cluster_autoscaler:
+        return "a pending pod that is tied to it, Cluster Autoscaler, a schedule or a user"
+    return "a pending pod, a schedule or a user"
+
+
+def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) -> Iterator[str]:
+    """Yield further sentences about what happens next."""
+    if (idle := idle_report(snapshot.owning_claim, snapshot.group)) and idle.kept_on_by:
+        yield sentence(idle.kept_on_by)
+    if record := ShedRecord.read(snapshot.slot):
+        unless = ", unless it has expired by then" if record.expires_at else ""
+        yield f"Its shed claim is created again when the pool resumes{unless}."
+    if maintenance is None:
+        return
+    if maintenance.extended_until:
+        yield "The maintenance wake is extended while the node is cordoned."
+    if maintenance.due:
+        waits = f", but waits because {maintenance.blocked_by}" if maintenance.blocked_by else ""
+        yield sentence(f"a maintenance wake is due{waits}")
+
+
+def pool_deadlines(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) -> Iterator[Deadline]:
+    """Yield the times of shedding or resuming, the idle release, backoffs and the next maintenance wake."""
+    if (ups := ups_report(snapshot.group)) and ups.next_change and not snapshot.is_reclaimed:
+        yield ups.next_change
+    if (idle := idle_report(snapshot.owning_claim, snapshot.group)) and idle.release_at:
+        yield Deadline(idle.release_at, "If it is still idle, it is drained and powered off.")
+    for namespace, until in backoff_ends(snapshot.slot, snapshot.now).items():
+        yield Deadline(until, f"The backoff ends for pods of namespace {namespace} that woke it and did not run.")
+    if maintenance is not None and maintenance.next_at:
+        blocked = f" It could not begin now, because {maintenance.blocked_by}." if maintenance.blocked_by else ""
+        yield Deadline(maintenance.next_at, f"Its next maintenance wake is due.{blocked}")

@@ -1,0 +1,43 @@
+"""Shows a machine's running or next maintenance wake."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.claim.deadlines import cordon_extension_end
+from homelab_autoscaler.maintenance.conditions import boot_failed_condition
+from homelab_autoscaler.maintenance.plan import next_wake, plan_wakes
+from homelab_autoscaler.maintenance.record import is_wake
+from homelab_autoscaler.views.models import MaintenanceReport
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+
+def maintenance_report(
+    snapshot: SlotSnapshot, settings: Settings, others: Iterable[SlotSnapshot] = ()
+) -> MaintenanceReport | None:
+    """Return the machine's maintenance wake, or None if it has none running and its pool has no `spec.maintenance`.
+
+    `others` are the other slots of the pool. They are read only if the wake is due, to find out whether it has to wait.
+    """
+    claim, now = snapshot.owning_claim, snapshot.now
+    running = claim if claim is not None and claim.wants_machine and is_wake(claim) else None
+    if running is None and (snapshot.group is None or snapshot.group.spec.maintenance is None):
+        return None
+    wake = next_wake(snapshot, settings)
+    if wake is not None and wake.starts_at(now):
+        wake = plan_wakes([snapshot, *others], settings)[snapshot.slot.name]
+    is_due = wake is not None and wake.at is not None and wake.at <= now
+    return MaintenanceReport(
+        next_at=None if wake is None or is_due else wake.at,
+        due=is_due,
+        blocked_by=(wake.blocked_by or None) if wake else None,
+        running=running is not None,
+        ends_at=running.spec.expires_at if running else None,
+        extended_until=cordon_extension_end(running, snapshot.node, now) if running else None,
+        failed=boot_failed_condition(snapshot.slot) is not None,
+    )
