@@ -42,7 +42,9 @@ def find_pod(cluster: Cluster, reference: str) -> Pod:
     scope = replace(cluster, namespace=match["namespace"]) if match["namespace"] else _pod_scope(cluster)
     if matches := scope.search(Pod, name):
         return scope.select_one(name, matches)
-    error = scope.not_found("pod", name, [pod.name for pod in _pending_pods(scope)] or [pod.name for pod in scope.search(Pod)])
+    error = scope.not_found(
+        "pod", name, [pod.name for pod in _pending_pods(scope)] or [pod.name for pod in scope.search(Pod)]
+    )
     raise error if scope.namespace else CommandError(f"{error} If you cannot list all pods, use pod/NAMESPACE/NAME.")
 
 

@@ -16,15 +16,15 @@ from prometheus_client.registry import Collector
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase, UpsState
 from homelab_autoscaler.demand.backoff import WakeRecord
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
-from homelab_autoscaler.slot.shed_record import ShedRecord
-from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
-from homelab_autoscaler.views.ups import ups_report
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
+from homelab_autoscaler.views.ups import ups_report
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
+from homelab_autoscaler.demand.backoff import WakeRecord
 from homelab_autoscaler.demand.idle import is_released_when_idle, release_due_at
 from homelab_autoscaler.views.models import IdleReport, WakeOnDemandReport
-from homelab_autoscaler.demand.backoff import WakeRecord
 
 if TYPE_CHECKING:
     from datetime import datetime

@@ -27,10 +27,10 @@ from homelab_autoscaler.views.explain import explain_slot
 from homelab_autoscaler.views.explain_details import job_state
 from homelab_autoscaler.views.history import recent_boots, status_transitions
 from homelab_autoscaler.views.machine import group_by_slot
-from homelab_autoscaler.views.ups import ups_report
 from homelab_autoscaler.views.models import ClaimReport, JobReport, MachineDetail
 from homelab_autoscaler.views.reports import DECISION_KINDS, claim_report, machine_energy, machine_report
 from homelab_autoscaler.views.text import CommandBuilder
+from homelab_autoscaler.views.ups import ups_report
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -91,7 +91,9 @@ class MachineDetailReader:
         if slot_snapshot:
             commands = CommandBuilder(flags=self._flags, namespace=machine.slot.namespace)
             others = _other_slots_of_pool(machine, snapshot, self._settings)
-            explanation = explain_slot(slot_snapshot, self._settings, commands, schedule_text, closed_schedule, others)
+            explanation = explain_slot(
+                slot_snapshot, self._settings, commands, schedule_text, closed_schedule, others=others
+            )
         return MachineDetail(
             machine=report,
             ups=ups_report(machine.group),

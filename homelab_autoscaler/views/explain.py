@@ -19,7 +19,6 @@ from homelab_api.v2alpha1 import (
     OnDrainTimeout,
     PowerState,
     Reason,
-    GroupCondition,
     ReclaimCondition,
     SlotCondition,
 )
@@ -28,7 +27,8 @@ from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.deadlines import cordon_extension_end
 from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, source_of
-from homelab_autoscaler.claim.transitions import end_reason, can_hand_over
+from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
+from homelab_autoscaler.demand.idle import is_released_when_idle
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
@@ -45,14 +45,13 @@ from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import FreezeCause
-from homelab_autoscaler.slot.takeover import takeover_wait
-from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.ups.state import resume_annotation
-from homelab_autoscaler.demand.idle import is_released_when_idle
+from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
+from homelab_autoscaler.views.explain_pool import describe_requesters, pool_conditions, pool_deadlines, pool_outlook
 from homelab_autoscaler.views.maintenance import maintenance_report
-from homelab_autoscaler.views.explain_pool import pool_conditions, describe_requesters, pool_deadlines, pool_outlook
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
@@ -66,7 +65,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _NO_HEARTBEAT_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.POWERING_OFF, DisplayStatus.UNKNOWN})
-_NOT_STARTED_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.PENDING})
 _RELEASED_STATUSES: Final = frozenset({DisplayStatus.SCALING_DOWN, DisplayStatus.DRAINING, DisplayStatus.KEPT_ON})
 _CONFIG_ERRORS: Final = frozenset({SlotCondition.UNKNOWN_GROUP, SlotCondition.INVALID_SLOT})
 _RELEASE_CAUSES: Final = {Reason.IDLE: "no pod needed it", Reason.UPS_SHED: "its claim was shed in a power cut"}
@@ -78,6 +76,7 @@ def explain_slot(
     commands: CommandBuilder,
     schedule_text: str = "",
     closed_schedule: ClosedSchedule | None = None,
+    *,
     others: Iterable[SlotSnapshot] = (),
 ) -> Explanation:
     """Explain the state of a slot's machine.
@@ -208,14 +207,15 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         return "The slot is being deleted. It disappears once the machine is off."
     if _is_job_stuck(snapshot):
         return "Its power Job cannot start. The Job continues once you fix the cause."
-    if find_power_cut(snapshot.group) and status in _NOT_STARTED_STATUSES and snapshot.power is not PowerState.ON:
-        return "It stays off until the power cut is over."
     is_claimed = claim is not None and claim.wants_machine
     if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
         return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
     stays_off = f"It stays off until {describe_requesters(snapshot.group)} claims it."
+    powers_on = "The operator powers it on."
     if snapshot.slot.spec.paused:
         stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
+    elif find_power_cut(snapshot.group):
+        stays_off = powers_on = "It stays off until the power cut is over."
     elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
         stays_off = f"It stays off and is not offered for new claims, because {cordon.message}."
     elif closed_schedule is not None:
@@ -225,7 +225,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     is_running = snapshot.power is PowerState.ON or found_machine_running(snapshot)
     return {
         DisplayStatus.OFF: stays_off,
-        DisplayStatus.PENDING: becomes_ready if is_running else "The operator powers it on.",
+        DisplayStatus.PENDING: becomes_ready if is_running else powers_on,
         DisplayStatus.BOOTING: becomes_ready,
         DisplayStatus.READY: stays_on,
         DisplayStatus.CORDONED: (
@@ -309,7 +309,7 @@ def _describe_expiry(at_expiry: SlotSnapshot, claim_uid: str, settings: Settings
 def _actions(
     snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
 ) -> Iterator[Action]:
-    slot, claim, freeze = snapshot.slot, snapshot.owning_claim, snapshot.freeze
+    slot, freeze = snapshot.slot, snapshot.freeze
     if slot.deleting:
         abandon = commands.kubectl_on("annotate", slot, f"{names.ANNOTATION_ABANDON}={slot.uid}")
         yield Action("Delete the slot now, even if the machine stays on", abandon)
@@ -323,6 +323,15 @@ def _actions(
     yield from _status_actions(snapshot, status, commands)
     if status in {DisplayStatus.RECLAIMED, DisplayStatus.UNMANAGED}:
         return
+    yield from _claim_actions(snapshot, status, commands, closed_schedule)
+    if snapshot.is_reclaimable:
+        yield Action("Take the machine out of the cluster for its owner", commands.own("reclaim", slot.name))
+
+
+def _claim_actions(
+    snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
+) -> Iterator[Action]:
+    slot, claim = snapshot.slot, snapshot.owning_claim
     if claim is not None and claim.wants_machine:
         yield Action("Release the claim, which drains and powers off the machine", commands.own("unclaim", slot.name))
     elif ShedRecord.read(slot):
@@ -334,8 +343,6 @@ def _actions(
         yield Action("Stop requesting the machine", commands.own("unclaim", slot.name))
     else:
         yield _claim_action(snapshot, status, commands, closed_schedule)
-    if snapshot.is_reclaimable:
-        yield Action("Take the machine out of the cluster for its owner", commands.own("reclaim", slot.name))
 
 
 def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder) -> Iterator[Action]:

@@ -76,7 +76,7 @@ def explain_pod(
 ) -> PodExplanation:
     """Explain a pod with the limits that the running operator reports in the status of its pools."""
     groups = view.all(Group)
-    verdict = WakePlanner(view, reported_trigger(groups), settings, now).explain(pod)
+    verdict = WakePlanner(view, _reported_trigger(groups), settings, now).explain(pod)
     bound = (slot for slot in view.all(Node) if slot.spec.kubernetes_node_name == pod.state.node_name)
     slot = verdict.slot or next(bound, None)
     actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
@@ -97,7 +97,7 @@ def explain_pod_partly(
     pod: PodSummary, groups: Sequence[Group], denial: str, commands: CommandBuilder
 ) -> PodExplanation:
     """Explain a pod to a user who may not list all that the planner needs. `denial` is the API server's message."""
-    ignored = reported_trigger(groups).why_ignored(pod)
+    ignored = _reported_trigger(groups).why_ignored(pod)
     verdict = f"it wakes no machine, because {ignored}"
     if not ignored:
         verdict = "it is unschedulable. Its events show what the operator has decided"
@@ -107,10 +107,14 @@ def explain_pod_partly(
     return PodExplanation(pod.namespace, pod.name, _summary(pod, verdict), None, (), conditions, actions)
 
 
-def reported_trigger(groups: Sequence[Group]) -> Trigger:
+def _reported_trigger(groups: Sequence[Group]) -> Trigger:
     """Return the limits that the operator reports, or the defaults if it reports none."""
     status = next((group.status.wake_on_demand for group in groups if group.status.wake_on_demand), None)
-    return Trigger(tuple(status.namespaces), status.priority_cutoff) if status else Trigger()
+    return (
+        Trigger()
+        if status is None or status.priority_cutoff is None
+        else Trigger(tuple(status.namespaces or ()), status.priority_cutoff)
+    )
 
 
 def _summary(pod: PodSummary, verdict: str) -> str:

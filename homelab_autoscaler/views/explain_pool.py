@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 _POOL_CONDITIONS: Final = frozenset(
     {
+        GroupCondition.WAKE_ON_DEMAND_READY,
         GroupCondition.POWER_CUT,
         GroupCondition.UPS_BLOCKED,
         GroupCondition.UPS_UNREACHABLE,

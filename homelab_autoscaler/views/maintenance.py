@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.deadlines import cordon_extension_end
-from homelab_autoscaler.maintenance.conditions import boot_failed_condition
 from homelab_autoscaler.maintenance.plan import next_wake, plan_wakes
-from homelab_autoscaler.maintenance.record import is_wake
+from homelab_autoscaler.maintenance.record import MaintenanceRecord, is_wake
 from homelab_autoscaler.views.models import MaintenanceReport
 
 if TYPE_CHECKING:
@@ -32,6 +31,7 @@ def maintenance_report(
     if wake is not None and wake.starts_at(now):
         wake = plan_wakes([snapshot, *others], settings)[snapshot.slot.name]
     is_due = wake is not None and wake.at is not None and wake.at <= now
+    record = MaintenanceRecord.read(snapshot.slot)
     return MaintenanceReport(
         next_at=None if wake is None or is_due else wake.at,
         due=is_due,
@@ -39,5 +39,5 @@ def maintenance_report(
         running=running is not None,
         ends_at=running.spec.expires_at if running else None,
         extended_until=cordon_extension_end(running, snapshot.node, now) if running else None,
-        failed=boot_failed_condition(snapshot.slot) is not None,
+        failed=record is not None and record.failures > 0,
     )

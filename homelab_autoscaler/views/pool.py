@@ -12,6 +12,7 @@ from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, 
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.runtime.isolation import SkipOnError
 from homelab_autoscaler.runtime.recorder.unreadable import UNREADABLE_OBJECT
+from homelab_autoscaler.views.demand import wake_on_demand_report
 from homelab_autoscaler.views.energy import EnergyUsage, sum_energy
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.models import Counts, GroupReport, MachineReport, PoolReport, Problem, ReclaimReport
@@ -23,7 +24,6 @@ from homelab_autoscaler.views.reports import (
     machine_report,
     schedule_report,
 )
-from homelab_autoscaler.views.demand import wake_on_demand_report
 from homelab_autoscaler.views.ups import ups_report
 
 if TYPE_CHECKING:

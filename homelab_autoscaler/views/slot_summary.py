@@ -20,8 +20,8 @@ from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
-from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
@@ -111,7 +111,9 @@ def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules, setti
     maintenance = maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None
     shed_note = "its shed claim is created again when the pool resumes" if shed else ""
     backoff_until = max(backoff_ends(slot, machine.at).values(), default=None)
-    backoff_note = f"some pods cannot wake it until {_format_time(backoff_until)}" if backoff_until and not claim else ""
+    backoff_note = (
+        f"some pods cannot wake it until {_format_time(backoff_until)}" if backoff_until and not claim else ""
+    )
     notes = (reason, shed_note, backoff_note, _idle_note(idle), _maintenance_note(maintenance))
     return SlotSummary(
         slot=slot.name,
@@ -134,14 +136,16 @@ def _idle_note(idle: IdleReport | None) -> str:
     if idle is None:
         return ""
     # The operator separates the pods with semicolons. `explain` shows all of them.
-    return f"idle, released {_format_time(idle.release_at)}" if idle.release_at else (idle.kept_on_by or "").split(";")[0]
+    return (
+        f"idle, released {_format_time(idle.release_at)}" if idle.release_at else (idle.kept_on_by or "").split(";")[0]
+    )
 
 
 def _maintenance_note(maintenance: MaintenanceReport | None) -> str:
     if maintenance is None:
         return ""
     if maintenance.extended_until:
-        return f"the maintenance wake lasts until the node is uncordoned, at most {_format_time(maintenance.extended_until)}"
+        return f"the cordon extends the maintenance wake, at most until {_format_time(maintenance.extended_until)}"
     if maintenance.next_at:
         return f"next maintenance wake {_format_time(maintenance.next_at)}"
     return "a maintenance wake is due" if maintenance.due else ""

@@ -18,7 +18,7 @@ _SUMMARIES: Final = {
     UpsState.UNKNOWN: "state unknown",
     UpsState.MAINS: "on mains power",
     UpsState.ON_BATTERY: "on battery",
-    UpsState.SHEDDING: "shedding",
+    UpsState.SHEDDING: "shedding machines",
     UpsState.RECOVERING: "back on mains power",
 }
 _WARNINGS: Final = (GroupCondition.UPS_BLOCKED, GroupCondition.UPS_UNREACHABLE)
@@ -30,10 +30,13 @@ def ups_report(group: Group | None) -> UpsReport | None:
         return None
     status = group.status.ups or UpsStatus()
     charge = "" if status.charge is None else f", {status.charge}% charge"
-    last_seen = "unreachable, last seen " if status.unreachable_since else ""
-    summary = f"{last_seen}{_SUMMARIES[status.state]}{charge}"
+    summary = f"{_SUMMARIES[status.state]}{charge}"
+    if status.unreachable_since:
+        summary = "unreachable" if status.state is UpsState.UNKNOWN else f"unreachable (last state: {summary})"
+    warnings = [entry for entry in GroupCondition.abnormal(group.status.conditions) if entry.type in _WARNINGS]
+    is_blocked = any(entry.type == GroupCondition.UPS_BLOCKED for entry in warnings)
     next_change = None
-    if at := sheds_at(spec, status):
+    if (at := sheds_at(spec, status)) and not is_blocked:
         earlier = "on low battery" if spec.shed_below_charge is None else f"below {spec.shed_below_charge}% charge"
         next_change = Deadline(at, f"The pool's machines are powered off. This happens earlier {earlier}.")
     elif at := resumes_at(spec, status):
@@ -41,15 +44,13 @@ def ups_report(group: Group | None) -> UpsReport | None:
         next_change = Deadline(at, f"The pool's machines may start again{charged}.")
     return UpsReport(
         state=status.state,
-        summary="unreachable" if last_seen and status.state is UpsState.UNKNOWN else summary,
+        summary=summary,
         power_cut=find_power_cut(group) is not None,
         since=status.since,
         charge=status.charge,
         unreachable_since=status.unreachable_since,
         next_change=next_change,
         warnings=tuple(
-            Line(entry.type, sentence(sanitize_message(entry.message or entry.reason)))
-            for entry in GroupCondition.abnormal(group.status.conditions)
-            if entry.type in _WARNINGS
+            Line(entry.type, sentence(sanitize_message(entry.message or entry.reason))) for entry in warnings
         ),
     )

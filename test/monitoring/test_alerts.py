@@ -5,10 +5,17 @@ In promtool's notation, "1x90" is the value 1 for 90 minutes, and "0+60x90" star
 
 import re
 import subprocess
+from datetime import timedelta
 
 import pytest
 import yaml
-from monitoring_config import ALERTS, RULE_FILE, panel_queries
+from homelab_autoscaler.demand.backoff import Backoff, WakeRecord
+from monitoring_config import ALERTS, OPTIONAL_METRICS, RULE_FILE, panel_queries
+from virtual.ups import BATTERY, MAINS, UPS_SPEC
+
+from homelab_api.names import ANNOTATION_WAKE_BACKOFF
+from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
 
 pytestmark = pytest.mark.monitoring
 
@@ -67,7 +74,14 @@ CASES = {
     ),
     **{
         name: slot_case(name, 0)
-        for name in ("NeedsHuman", "PowerMismatch", "PowerFlapping", "PowersOnByItself", "Exhausted", "MaintenanceBootFailed")
+        for name in (
+            "NeedsHuman",
+            "PowerMismatch",
+            "PowerFlapping",
+            "PowersOnByItself",
+            "Exhausted",
+            "MaintenanceBootFailed",
+        )
     },
     **{name: slot_case(name, 15) for name in ("PowerUnknown", "InvalidSlot", "UnknownGroup", "RequestDenied")},
     **{name: slot_case(name, 5) for name in ("WrongMachine", "Protected")},
@@ -207,3 +221,55 @@ def test_machine_failure_appears_in_alert_and_dashboard(promtool, cluster, metri
         alert_rule_test=[expect_alert(name, 15, MACHINE)],
         promql_expr_test=expect_panel_value(1),
     )
+
+
+def alerts_and_notifications(promtool, cluster, metrics, firing, labels):
+    """Check that only the given machine alert fires, and return the reasons of the notifications so far."""
+    names = [name for name in ALERTS if name != "NoLeader"]
+    expected = [expect_alert(name, 80, labels) if name == firing else expect_no_alert(name, 80) for name in names]
+    promtool(constant_series(metrics), alert_rule_test=expected)
+    return [reason for reason in cluster.reasons() if reason in DEDUPE_SECONDS_BY_REASON]
+
+
+def test_shedding_raises_only_its_own_alert_and_notifications(promtool, cluster, metrics):
+    cluster.apply_group(ups=UPS_SPEC)
+    for name in "abc":
+        cluster.add_machine(name, boot_seconds=5)
+        cluster.claim_and_wait_until_ready(name, call=Call.MANUAL)
+    cluster.ups.report(BATTERY)
+    cluster.run(600)
+    assert {cluster.power(name) for name in "abc"} == {"off"}
+    sent = alerts_and_notifications(promtool, cluster, metrics, "UpsOnBattery", {"group": "pool"})
+    assert sent == ["UpsOnBattery", "UpsShedding"]
+    cluster.ups.report(MAINS)
+    cluster.run(400)
+    assert alerts_and_notifications(promtool, cluster, metrics, None, {}) == [*sent, "UpsPowerRestored", "UpsResumed"]
+
+
+def test_failed_maintenance_boot_raises_an_alert_and_one_notification(promtool, cluster, metrics):
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    cluster.apply_group(maintenance={"afterOff": "1m"})
+    cluster.run(900)
+    name = "MaintenanceBootFailed"
+    assert alerts_and_notifications(promtool, cluster, metrics, name, MACHINE) == [name]
+
+
+def test_each_panel_of_the_optional_features_has_data(promtool, cluster, metrics):
+    cluster.apply_group(ups=UPS_SPEC, wakeOnDemand={}, maintenance={})
+    cluster.add_machine("a", boot_seconds=5)
+    cluster.claim_and_wait_until_ready("a", call=Call.WAKE_ON_DEMAND)
+    backoff = WakeRecord(backoffs={"media/*": Backoff(1, cluster.clock.now() + timedelta(hours=1))})
+    cluster.annotate(cluster.slot(), {ANNOTATION_WAKE_BACKOFF: backoff.serialize()})
+    cluster.add_machine("b", boot_seconds=5)
+    cluster.claim_and_wait_until_ready("b", call=Call.MANUAL)
+    cluster.ups.report(BATTERY)
+    cluster.run(10)
+    series = constant_series(metrics)
+    assert metrics["group_ups_charge_ratio"] == {"pool": 0.9}
+    cluster.run(180)
+    checks = [
+        {"expr": f"count({expression}) > bool 0", "eval_time": "1m", "exp_samples": [{"labels": "{}", "value": 1}]}
+        for _, _, expression in panel_queries()
+        if OPTIONAL_METRICS.search(expression)
+    ]
+    promtool(series | constant_series(metrics), promql_expr_test=checks)

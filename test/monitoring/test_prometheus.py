@@ -16,7 +16,7 @@ from dataclasses import dataclass
 import pytest
 import yaml
 from devices.process import ServerProcess, tcp_ready
-from monitoring_config import OPTIONAL_METRICS, ALERTS, ROOT, RULE_FILE, panel_queries, variable_selectors
+from monitoring_config import ALERTS, OPTIONAL_METRICS, ROOT, RULE_FILE, panel_queries, variable_selectors
 from prometheus_client.parser import text_string_to_metric_families
 
 from homelab_api.v2alpha1 import Node, SlotPhase

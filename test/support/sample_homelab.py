@@ -154,6 +154,17 @@ class SampleHomelab:
         finally:
             self.remove("Node", "visitor")
 
+    @contextlib.contextmanager
+    def power_cut(self):
+        """Put the pool "rack" on battery, and remove its UPS afterwards."""
+        path = f"{self.path('Group')}/rack"
+        self.plane.client.patch(path, {"spec": {"ups": {"nut": {"address": "ups.lan:3493", "name": "rack"}}}})
+        self.report("Group", "rack", {"ups": {"state": "OnBattery", "since": self.ago(0), "charge": 73}})
+        try:
+            yield
+        finally:
+            self.plane.client.patch(path, {"spec": {"ups": None}})
+
     def set_problem_condition(self, slot, message, kind="NeedsHuman"):
         """Set a condition that reports a problem on a slot."""
         condition = {

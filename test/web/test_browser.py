@@ -164,6 +164,17 @@ def test_tabs_share_one_stream_and_a_hidden_tab_hands_it_over(window, origin, ho
     expect(row(pool, slot)).to_have_count(0)
 
 
+def test_power_cut_banner_appears_live_and_is_accessible_on_a_phone(window, origin, homelab):
+    page = open_tab(window, f"{origin}{MACHINE}/rack-1")
+    page.set_viewport_size({"width": 360, "height": 900})
+    with homelab.power_cut():
+        expect(page.get_by_role("alert")).to_contain_text("on battery, 73% charge")
+        assert page.evaluate("document.documentElement.scrollWidth") <= 360
+        accessibility = importlib.import_module("axe_playwright_python.sync_playwright").Axe().run(page)
+        assert accessibility.violations_count == 0, accessibility.generate_report()
+    expect(page.locator("#power_cuts")).to_be_hidden()
+
+
 def test_html_in_object_fields_is_rendered_as_text(window, origin, homelab, request):
     page = open_tab(window, origin)
 

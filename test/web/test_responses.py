@@ -14,7 +14,9 @@ import pytest
 import yaml
 from doc_snippets import DOCS, code_blocks
 from sample_homelab import ZONE, open_url, read_url, serve_web_ui
+from typer.testing import CliRunner
 
+from homelab_autoscaler.cli.commands import explain
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -193,3 +195,34 @@ def test_schedule_follows_its_provider_only_while_it_is_enabled(homelab):
         for name in ("on", "off"):
             homelab.remove("ScheduledMachine", name, version)
     assert re.findall(r"(\w+), follows Switch &#34;(\w+)", page) == [("open", "on")]
+
+
+def test_power_cut_has_a_banner_on_both_pages_and_changes_the_rows(origin, homelab):
+    pages = (origin, f"{origin}/dashboard/machines/homelab/rack-4")
+    assert not any("Power cut" in read_url(page) for page in pages)
+    with homelab.power_cut():
+        for page in pages:
+            homelab.plane.eventually(
+                lambda page=page: "Power cut in pool rack: on battery, 73% charge" in read_url(page), "the banner"
+            )
+        assert "stays off during the power cut" in read_url(origin)
+        summary, pool, machine = fetch_validated_documents(origin)
+        assert (summary["free"], pool["groups"][0]["ups"]) == (0, machine["ups"])
+        assert machine["ups"]["nextChange"]["at"] == homelab.ago(-2 / 60)
+
+
+def test_user_who_may_only_read_a_pod_gets_a_partial_explanation(homelab):
+    rbac, user = "rbac.authorization.k8s.io", "tenant"
+    homelab.put(
+        "Role", user, version=f"{rbac}/v1", rules=[{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]
+    )
+    role, subject = ({"apiGroup": rbac, "kind": kind, "name": user} for kind in ("Role", "User"))
+    homelab.put("RoleBinding", user, version=f"{rbac}/v1", roleRef=role, subjects=[subject])
+    status = {"conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}]}
+    homelab.put("Pod", "waiting", status, version="v1", spec={"containers": [{"name": "c", "image": "app"}]})
+    arguments = ["pod/homelab/waiting", f"--kubeconfig={homelab.plane.kubeconfig_of(user, namespace='default')}"]
+    output = homelab.plane.eventually(
+        lambda: CliRunner().invoke(explain.app, arguments).stdout, "the role is in effect"
+    )
+    assert "Forbidden: The pod cannot be compared with the machines" in output
+    assert "kubectl describe pod waiting -n homelab" in output

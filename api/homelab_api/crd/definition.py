@@ -131,8 +131,16 @@ DEFINITIONS: Final = (
             _AGE,
             PrinterColumn("Charge", ".status.ups.charge", "Charge of the UPS in percent.", type="integer", priority=1),
             PrinterColumn("Wake-For", ".spec.wakeOnDemand.pods", "Which pending pods wake a machine.", priority=1),
-            PrinterColumn("Unserved", ".status.wakeOnDemand.unservedPods", "Pending pods that no machine can take.", type="integer", priority=1),
-            PrinterColumn("Maintenance", ".spec.maintenance.afterOff", "Time off before a maintenance wake.", priority=1),
+            PrinterColumn(
+                "Unserved",
+                ".status.wakeOnDemand.unservedPods",
+                "Pending pods that no machine can take.",
+                type="integer",
+                priority=1,
+            ),
+            PrinterColumn(
+                "Maintenance", ".spec.maintenance.afterOff", "Time off before a maintenance wake.", priority=1
+            ),
         ),
     ),
     Definition(

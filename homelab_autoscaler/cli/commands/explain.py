@@ -6,11 +6,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated
 
 import typer
-from pydantic import TypeAdapter
 
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     ContextOption,
@@ -24,23 +23,20 @@ from homelab_autoscaler.cli.errors import warn
 from homelab_autoscaler.cli.lookup import list_slot_schedules, unreconciled_slots_warning
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.status_table import format_deadline
+from homelab_autoscaler.cli.pods import find_pod, is_pod_reference, pending_pod_references
 from homelab_autoscaler.cli.program import as_invoked, program_name
 from homelab_autoscaler.cli.settings_flags import read_settings
+from homelab_autoscaler.demand.cluster import read_cluster_view
+from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
+from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.explain import explain_slot
 from homelab_autoscaler.views.explain_capi import explain_capi_machine
-from homelab_autoscaler.views.models import Explanation
-from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.cli.pods import find_pod, is_pod_reference, pending_pod_references
-from homelab_autoscaler.demand.cluster import read_cluster_view
-from homelab_autoscaler.demand.pods import PodSummary
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-from homelab_autoscaler.runtime import ForbiddenError
-from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.explain_pod import PodExplanation, explain_pod, explain_pod_partly
 from homelab_autoscaler.views.text import CommandBuilder
 
@@ -48,6 +44,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.cli.cluster import Cluster
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.views.models import Explanation
 
 
 def _complete(ctx: typer.Context, incomplete: str) -> list[str]:
@@ -95,7 +93,10 @@ def explain(
         homelab-autoscaler explain mini-1 -o json
     """
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        explanations = [_explain_pod(cluster, name) if is_pod_reference(name) else _explain_machine(cluster, name) for name in dict.fromkeys(machines)]
+        explanations = [
+            _explain_pod(cluster, name) if is_pod_reference(name) else _explain_machine(cluster, name)
+            for name in dict.fromkeys(machines)
+        ]
         now = cluster.clock.now()
     if output is None:
         typer.echo("\n\n---\n\n".join(format_explanation(entry, now, verbose=verbose) for entry in explanations))
@@ -127,7 +128,7 @@ def _explain_machine(cluster: Cluster, name: str) -> Explanation:
     schedule_text = slot_schedules.describe(snapshot.schedules, snapshot.now)
     closed_schedule = slot_schedules.find_closed(snapshot.schedules, snapshot.now)
     others = (read(slot) for slot in slots if slot.group == target.group and slot.name != target.name)
-    return explain_slot(snapshot, settings, commands, schedule_text, closed_schedule, filter(None, others))
+    return explain_slot(snapshot, settings, commands, schedule_text, closed_schedule, others=filter(None, others))
 
 
 def _explain_pod(cluster: Cluster, reference: str) -> PodExplanation:

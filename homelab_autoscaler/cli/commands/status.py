@@ -13,7 +13,7 @@ from rich.text import Text
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1 import Group, GroupCondition, Node, WakeFor
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     AllNamespacesOption,
@@ -28,6 +28,7 @@ from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.output.formats import OutputFormat, OutputFormatOption, print_data, print_table
 from homelab_autoscaler.cli.output.status_table import (
     capi_table,
+    format_age,
     format_deadline,
     machine_rows,
     pool_table,
@@ -36,16 +37,15 @@ from homelab_autoscaler.cli.output.status_table import (
 )
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.slot.freeze import FreezeAnnotation, FreezeCause, find_active_freeze
+from homelab_autoscaler.views.base import to_json
+from homelab_autoscaler.views.demand import wake_on_demand_report
 from homelab_autoscaler.views.snapshot import (
     PoolSnapshot,
     is_pool_in_dry_run,
     read_pool_snapshot,
     read_remaining_objects,
 )
-from homelab_api.v2alpha1 import WakeFor
-from homelab_autoscaler.views.demand import wake_on_demand_report
 from homelab_autoscaler.views.ups import ups_report
-from homelab_autoscaler.views.base import to_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -194,13 +194,20 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
 
 def _pool_lines(group: Group, name: str, now: datetime) -> Iterator[Text]:
     """Yield a pool's summary line, and indented lines for wake on demand and its UPS."""
-    yield Text.assemble("Pool ", (name, "bold"), f": {_describe_counts(group)}", (_freeze_note(group, now), "bold cyan"))
+    yield Text.assemble(
+        "Pool ", (name, "bold"), f": {_describe_counts(group)}", (_freeze_note(group, now), "bold cyan")
+    )
     if demand := wake_on_demand_report(group):
         pods = "all pods" if demand.pods == WakeFor.ALL else "pods that are tied to one machine"
         yield Text(f"  Wake on demand: for {pods}, idle timeout {format_age(demand.idle_timeout_seconds)}")
+        for entry in GroupCondition.abnormal(group.status.conditions):
+            if entry.type == GroupCondition.WAKE_ON_DEMAND_READY:
+                yield Text(as_invoked(f"    {entry.reason}: {sanitize_message(entry.message)}"), "red")
         if demand.unserved_pods:
             advice = "Run `homelab-autoscaler explain pod/NAME`."
-            yield Text(as_invoked(f"    Pending pods that no machine can take: {demand.unserved_pods}. {advice}"), "yellow")
+            yield Text(
+                as_invoked(f"    Pending pods that no machine can take: {demand.unserved_pods}. {advice}"), "yellow"
+            )
     if ups := ups_report(group):
         yield Text(f"  UPS: {ups.summary}", "bold red" if ups.power_cut else "")
         if ups.next_change:

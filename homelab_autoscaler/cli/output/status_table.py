@@ -13,11 +13,8 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
-from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.slot_summary import SlotSummary, summarize_slots
 
 if TYPE_CHECKING:

@@ -183,7 +183,11 @@ def test_every_cel_rule_has_single_line_message():
     [
         ("Node", "Status Powerstate Phase Group Zone Claim Since On24h Age", "Observed Usable Node Last-Claim Reason"),
         ("NodeClaim", "Slot Phase Attempt Reason Deadline Deleted Expires Age", "Source Node Job Message"),
-        ("Group", "Slots On Off Target Health Frozen UPS LastScale Last-Action Age", "Charge Wake-For Unserved Maintenance"),
+        (
+            "Group",
+            "Slots On Off Target Health Frozen UPS LastScale Last-Action Age",
+            "Charge Wake-For Unserved Maintenance",
+        ),
         ("NodeReclaim", "Phase Source Reason Age", ""),
         ("TimeBasedSpotSchedule", "Active Enabled Timezone NextTransition Age", ""),
         (

@@ -1,5 +1,6 @@
 """The recent events that the web UI receives from the event recorder."""
 
+from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import EventRecorder
 from homelab_autoscaler.runtime.testing import FakeClock
@@ -30,3 +31,12 @@ def test_slot_keeps_its_last_64_events_including_those_of_its_claims():
     assert [event.message for event in earlier] == [f"{number}\né" for number in range(69, 6, -1)]
     assert [event.kind for event in recent.latest()[:3]] == ["NodeClaim", "Group", "Node"]
     assert (len(recent.latest()), recent.of_slot("other", "a")) == (64, [])
+
+
+def test_events_of_pods_are_not_kept():
+    clock = FakeClock()
+    recent, recorder = RecentEvents(clock.now()), EventRecorder(None, clock)
+    recorder.on_event(recent.record)
+    for obj in (make_object(Group, "pool"), make_object(Pod, "private")):
+        recorder.event(obj, "Normal", "Reason", "message")
+    assert [event.name for event in recent.latest()] == ["pool"]

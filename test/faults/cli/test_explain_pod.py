@@ -1,0 +1,116 @@
+"""What `explain pod/NAME` prints while the operator runs, on virtual time."""
+
+import json
+from dataclasses import replace
+
+import pytest
+from homelab_autoscaler.demand.trigger import Trigger
+
+from homelab_api import names
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.pods import pending_pod_references
+
+pytestmark = pytest.mark.faults
+
+CAPACITY = {"nodeCapacity": {"cpu": "4", "memory": "8Gi"}}
+LARGE = {"containers": [{"name": "c", "image": "app", "resources": {"requests": {"cpu": "3"}}}]}
+
+
+@pytest.fixture(autouse=True)
+def _pool(cluster):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.add_machine(slot=CAPACITY, boot_seconds=10)
+    cluster.create_namespace("media")
+
+
+def create_pod(cluster, name="app", namespace="media", annotations=None, **spec):
+    body = {"metadata": {"name": name, "annotations": annotations or {}}, "spec": LARGE | spec}
+    cluster.client.create_json(Pod, body, namespace)
+    cluster.run(3)
+
+
+def test_pod_is_followed_from_the_wake_until_it_runs(cluster, cli):
+    cluster.add_machine("small", slot={"nodeCapacity": {"cpu": "1", "memory": "8Gi"}})
+    create_pod(cluster)
+    output = cli("explain", "pod/app")
+    assert "Pod media/app: it waits for machine m." in output
+    assert "small has too little free cpu. Lower the requests" in output
+    assert "media/app" in cli("explain", "m")
+    cluster.run(40)
+    explanation = json.loads(cli("explain", "pod/app", "-o", "json"))
+    assert "already scheduled on node node-m" in explanation["summary"]
+    assert explanation["actions"][0]["command"] == "homelab-autoscaler explain m"
+
+
+@pytest.mark.matrix(short=2)
+@pytest.mark.parametrize(
+    ("pool", "pod", "reason", "fix"),
+    [
+        ({}, {"nodeSelector": {"disk": "ssd"}}, "node selector", "nodeLabels"),
+        ({"maxSize": 0}, {}, "maxSize", "Raise spec.maxSize"),
+        ({"nodeTaints": [{"key": "gpu", "effect": "NoSchedule"}]}, {}, "taint gpu", "toleration"),
+        ({"wakeOnDemand": {"pods": "Pinned"}}, {}, "tied to it", "kubernetes.io/hostname"),
+        ({}, {"annotations": {names.ANNOTATION_WAKE_SLOT: "x"}}, "annotation", names.ANNOTATION_WAKE_SLOT),
+        (
+            {},
+            {"containers": [{"name": "c", "image": "a", "resources": {"limits": {"a.io/b": "1"}}}]},
+            "no a.io/b",
+            "nodeCapacity",
+        ),
+    ],
+)
+def test_machine_that_is_not_woken_has_a_reason_and_a_fix(cluster, cli, pool, pod, reason, fix):
+    cluster.apply_group(**pool)
+    create_pod(cluster, **pod)
+    (machine,) = json.loads(cli("explain", "pod/app", "-o", "json"))["machines"]
+    assert cluster.claims() == []
+    assert reason in machine["reason"]
+    assert fix in machine["fix"]
+
+
+def test_frozen_pool_is_explained_and_the_pod_is_counted(cluster, cli):
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
+    create_pod(cluster)
+    assert "m is in a frozen pool. Unfreeze the pool." in cli("explain", "pod/app")
+    assert "Pending pods that no machine can take: 1" in cli("status")
+
+
+@pytest.mark.parametrize(
+    ("trigger", "expected"),
+    [(Trigger(namespaces=("lab",)), 'namespace "media" may not'), (Trigger(priority_cutoff=5), "below the cutoff 5")],
+)
+def test_limits_of_the_running_operator_apply(cluster, cli, trigger, expected):
+    cluster.assembly = replace(cluster.assembly, wake_trigger=trigger)
+    cluster.restart()
+    create_pod(cluster)
+    assert expected in cli("explain", "pod/app")
+
+
+def test_pool_without_wake_on_demand_shows_how_to_enable_it(cluster, cli):
+    cluster.apply_group(wakeOnDemand=None)
+    create_pod(cluster)
+    output = cli("explain", "pod/app")
+    assert "no pool has spec.wakeOnDemand" in output
+    assert "kubectl patch groups.infra.homecluster.dev pool -n lab" in output
+
+
+def test_pod_is_found_and_completed_in_any_namespace(cluster, cli):
+    gated = {"schedulingGates": [{"name": "example.org/wait"}]}
+    create_pod(cluster, **gated)
+    for arguments in (["pod/app", "-n", "media"], ["po/app", "-n", "lab"], ["pods/media/app", "-n", "default"]):
+        assert "Pod media/app: it wakes no machine, because it has scheduling gates" in cli("explain", *arguments)
+    create_pod(cluster, namespace="default", **gated)
+    for arguments, error in (
+        (["pod/ap"], 'pod "ap" not found. Did you mean "app"'),
+        (["pod/app", "-n", "kube-system"], 'pod "app" not found in namespace kube-system'),
+        (["pod/"], "Use pod/NAME or pod/NAMESPACE/NAME"),
+        (["pod/app"], "several namespaces: default, media"),
+    ):
+        with pytest.raises(CommandError, match=error):
+            cli("explain", *arguments)
+    connection = Cluster(cluster.client, cluster.clock)
+    assert set(pending_pod_references(connection, "pod/a")) == {"pod/app"}
+    assert pending_pod_references(connection, "pod/media/") == ["pod/media/app"]

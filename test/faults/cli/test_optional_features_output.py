@@ -1,0 +1,85 @@
+"""What `status` and `explain` print about wake on demand, the UPS and maintenance wake, on virtual time."""
+
+import json
+
+import pytest
+from virtual.ups import BATTERY, MAINS, UNREACHABLE, UPS_SPEC
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1 import Call, Group
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+@pytest.fixture(autouse=True)
+def _machine(cluster):
+    cluster.add_machine(boot_seconds=5, stop_seconds=1)
+
+
+def report(cluster, result, seconds=1):
+    cluster.ups.report(result)
+    cluster.run(seconds)
+
+
+def test_pod_that_keeps_a_machine_on_is_named_and_then_the_release(cluster, cli):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "5m"})
+    cluster.run(1)
+    assert "It stays off until a pending pod, a schedule or a user claims it." in cli("explain", "m")
+    cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
+    cluster.create_pod("bare")
+    cluster.run(10)
+    for output in (cli("status"), cli("explain", "m")):
+        assert "lab/bare" in output
+        assert "Cluster Autoscaler" not in output
+    cluster.client.delete(Pod, "bare", "lab", grace_period=0)
+    cluster.run(10)
+    assert "idle, released Wed 04 Mar 09:05 UTC" in cli("status", "-o", "wide")
+    assert "If it is still idle, it is drained and powered off." in cli("explain", "m")
+    assert json.loads(cli("status", "-o", "json"))["machines"][0]["idle"]["releaseAt"].startswith("2026-03-04T09:05")
+
+
+def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    assert "UPS: on mains power, 100% charge" in cli("status")
+    report(cluster, BATTERY, 30)
+    assert "UPS: on battery, 90% charge" in cli("status")
+    assert "The pool's machines are powered off" in cli("explain", "m")
+    cluster.until("off", lambda: cluster.slot().status.display_status == "Off", step=10)
+    assert "its shed claim is created again" in cli("status")
+    report(cluster, UNREACHABLE)
+    explanation = json.loads(cli("explain", "m", "-o", "json"))
+    assert explanation["summary"] == "m is off because its claim was shed in a power cut."
+    commands = [action["command"].removeprefix("homelab-autoscaler ") for action in explanation["actions"]]
+    assert commands == ["ups resume pool", "unclaim m"]
+    assert "UPS: unreachable" in cli("status")
+    report(cluster, MAINS)
+    assert "may start again" in cli("explain", "m")
+    document = json.loads(cli("status", "-o", "json"))
+    assert (document["pools"][0]["ups"]["state"], document["machines"][0]["shed"]) == ("Recovering", True)
+
+
+def test_freeze_that_blocks_shedding_is_a_warning(cluster, cli):
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.claim_and_wait_until_ready()
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
+    report(cluster, BATTERY)
+    for output in (cli("status"), cli("explain", "m")):
+        assert "Its machines are not shed" in output
+        assert "The pool's machines are powered off" not in output
+
+
+def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli):
+    cluster.add_machine("second", boot_seconds=5)
+    cluster.apply_group(maintenance={"afterOff": "5m", "duration": "5m"})
+    cluster.run(5)
+    assert "next maintenance wake Wed 04 Mar 09:05 UTC" in cli("status", "-o", "wide")
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready", step=10)
+    assert "requested by a maintenance wake until Wed 04 Mar 09:10 UTC" in cli("status")
+    assert "A maintenance wake is due, but waits because machine m is not off yet" in cli("explain", "second")
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
+    cluster.run(330)
+    assert "extended while the node is cordoned" in cli("explain", "m")
+    assert json.loads(cli("status", "-o", "json"))["machines"][0]["maintenance"]["extendedUntil"]
