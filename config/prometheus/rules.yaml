@@ -225,6 +225,14 @@ spec:
             summary: Machine {{ $labels.slot }} did not boot for its maintenance wake
             description: The machine may also fail to boot when it is needed. Run "homelab-autoscaler explain {{ $labels.slot }}" for details.
             runbook_url: docs/reference/reasons.md#maintenancebootfailed
+        - alert: HomelabAutoscalerWakeOnDemandNotReady
+          expr: max by (group) (homelab_autoscaler_group_condition{condition="WakeOnDemandReady",status="False"}) == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Wake on demand does not work for pool {{ $labels.group }}
+            description: Pending pods do not start machines, and idle machines stay on. Run "homelab-autoscaler status" to see the cause.
+            runbook_url: docs/reference/reasons.md#wakeondemandready
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           expr: max by (group) (homelab_autoscaler_group_condition{condition="AutoscalerConnected",reason="Disconnected"}) == 1
           for: 5m

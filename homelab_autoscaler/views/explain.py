@@ -253,6 +253,8 @@ def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
     stays_on = "It stays on until its claim is released."
     if claim is not None and claim.spec.request.call is Call.SCHEDULE:
         stays_on = "It stays on until the window of its schedule closes."
+    elif claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now):
+        stays_on = "It stays on until its claim expires, and the claim is extended while the node is cordoned."
     elif claim is not None and claim.spec.expires_at:
         stays_on = "It stays on until its claim expires."
     elif claim is not None and carries_request(snapshot.slot, claim):

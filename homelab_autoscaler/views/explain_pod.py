@@ -37,7 +37,7 @@ _FIXES: Final = {
     "wakes only for pods": f"Select the node by {names.LABEL_HOSTNAME}, or set the pool's wakeOnDemand.pods to All",
     ".* reached its maxSize": "Raise spec.maxSize of the Group",
     "is in a pool without": "Set spec.wakeOnDemand in the Group",
-    "is in a frozen pool": "Unfreeze the pool",
+    "is in a frozen pool": "Run `homelab-autoscaler unfreeze POOL`",
     "is in backoff": "Find out why those pods did not run. To skip the wait, claim the machine",
     "is already on": "Fix what the scheduler reports",
     "is (outside the windows|unavailable|cordoned|not responding)|has (its kill switch|an invalid|just failed)": (

@@ -52,11 +52,7 @@ def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) 
     if record := ShedRecord.read(snapshot.slot):
         unless = ", unless it has expired by then" if record.expires_at else ""
         yield f"Its shed claim is created again when the pool resumes{unless}."
-    if maintenance is None:
-        return
-    if maintenance.extended_until:
-        yield "The maintenance wake is extended while the node is cordoned."
-    if maintenance.due:
+    if maintenance is not None and maintenance.due:
         waits = f", but waits because {maintenance.blocked_by}" if maintenance.blocked_by else ""
         yield sentence(f"a maintenance wake is due{waits}")
 

@@ -14,7 +14,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, MAINTENANCE, WAKE_ON_DEMAND, describe_requester, source_of
 from homelab_autoscaler.lifecycle.conditions import STILL_REQUESTED
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import unusable_reason
@@ -71,6 +71,7 @@ class SlotSummary:
         power: The observed power state as text, or "" if the slot has not been reconciled.
         claim: The name of the active claim that owns the slot, or "".
         claim_deleting: Whether that claim is being deleted.
+        requester: Who created that claim, in words, or "".
         since: When the display status last changed, or None if none was ever reported.
         reason: Why the slot has this status, or what it is waiting for.
         shed: Whether a shed claim is created again after a power cut.
@@ -83,6 +84,7 @@ class SlotSummary:
     power: str
     claim: str
     claim_deleting: bool
+    requester: str
     since: datetime | None
     reason: str
     idle: IdleReport | None
@@ -123,6 +125,7 @@ def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules, setti
         power=_describe_power(machine),
         claim=claim.name if claim else "",
         claim_deleting=claim is not None and claim.deleting,
+        requester=describe_requester(claim) if claim else "",
         since=slot.status.display_status_since,
         reason="; ".join(filter(None, notes)),
         idle=idle,
@@ -171,6 +174,8 @@ def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> st
             return _off_reason(machine, slot_schedules)
         case DisplayStatus.PENDING:
             return _describe_request(machine)
+        case DisplayStatus.BOOTING if machine.claim and source_of(machine.claim) in {WAKE_ON_DEMAND, MAINTENANCE}:
+            return f"{_describe_request(machine)}; {_describe_unfinished_job(machine) or _not_ready_reason(machine)}"
         case DisplayStatus.BOOTING | DisplayStatus.NOT_READY:
             return _describe_unfinished_job(machine) or _not_ready_reason(machine)
         case DisplayStatus.READY:

@@ -37,8 +37,10 @@ def ups_report(group: Group | None) -> UpsReport | None:
     is_blocked = any(entry.type == GroupCondition.UPS_BLOCKED for entry in warnings)
     next_change = None
     if (at := sheds_at(spec, status)) and not is_blocked:
-        earlier = "on low battery" if spec.shed_below_charge is None else f"below {spec.shed_below_charge}% charge"
-        next_change = Deadline(at, f"The pool's machines are powered off. This happens earlier {earlier}.")
+        earlier = (
+            "if the battery is low" if spec.shed_below_charge is None else f"below {spec.shed_below_charge}% charge"
+        )
+        next_change = Deadline(at, f"The pool's machines will be powered off, or earlier {earlier}.")
     elif at := resumes_at(spec, status):
         charged = "" if spec.resume_above_charge is None else f", once the charge is {spec.resume_above_charge}%"
         next_change = Deadline(at, f"The pool's machines may start again{charged}.")

@@ -9,12 +9,12 @@ from datetime import timedelta
 
 import pytest
 import yaml
-from homelab_autoscaler.demand.backoff import Backoff, WakeRecord
 from monitoring_config import ALERTS, OPTIONAL_METRICS, RULE_FILE, panel_queries
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.names import ANNOTATION_WAKE_BACKOFF
 from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.demand.backoff import Backoff, WakeRecord
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
 
 pytestmark = pytest.mark.monitoring
@@ -116,6 +116,7 @@ CASES = {
         {UPS_SERIES("OnBattery"): "1 1 stale", UPS_SERIES("Shedding"): "_ _ 1x90"},
         {UPS_SERIES("Recovering"): "1 1 stale", UPS_SERIES("Mains"): "_ _ 1x90"},
     ),
+    "WakeOnDemandNotReady": pool_case("WakeOnDemandReady", 5, 'status="False"', 'status="True"'),
     "UpsBlocked": pool_case("UpsBlocked", 0, 'status="True"', 'status="False"'),
     "UpsUnreachable": pool_case("UpsUnreachable", 5, 'status="True"', 'status="False"'),
     "MassFailure": pool_case("MassFailure", 0, 'status="True"', 'status="False"'),

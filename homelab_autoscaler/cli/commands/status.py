@@ -259,6 +259,7 @@ def _status_json(snapshot: PoolSnapshot) -> JsonObject:
             "phase": summary.phase or None,
             "power": summary.power or None,
             "claim": summary.claim or None,
+            "requester": summary.requester or None,
             "since": format_time(summary.since) if summary.since else None,
             "message": summary.reason,
             "idle": to_json(summary.idle),

@@ -4,7 +4,6 @@ import json
 from dataclasses import replace
 
 import pytest
-from homelab_autoscaler.demand.trigger import Trigger
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -12,6 +11,7 @@ from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.pods import pending_pod_references
+from homelab_autoscaler.demand.trigger import Trigger
 
 pytestmark = pytest.mark.faults
 
@@ -38,7 +38,8 @@ def test_pod_is_followed_from_the_wake_until_it_runs(cluster, cli):
     output = cli("explain", "pod/app")
     assert "Pod media/app: it waits for machine m." in output
     assert "small has too little free cpu. Lower the requests" in output
-    assert "media/app" in cli("explain", "m")
+    assert "m is booting because pod media/app requested it" in cli("explain", "m")
+    assert "requested by pod media/app" in cli("status")
     cluster.run(40)
     explanation = json.loads(cli("explain", "pod/app", "-o", "json"))
     assert "already scheduled on node node-m" in explanation["summary"]
@@ -74,7 +75,7 @@ def test_machine_that_is_not_woken_has_a_reason_and_a_fix(cluster, cli, pool, po
 def test_frozen_pool_is_explained_and_the_pod_is_counted(cluster, cli):
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
     create_pod(cluster)
-    assert "m is in a frozen pool. Unfreeze the pool." in cli("explain", "pod/app")
+    assert "m is in a frozen pool. Run `homelab-autoscaler unfreeze POOL`." in cli("explain", "pod/app")
     assert "Pending pods that no machine can take: 1" in cli("status")
 
 

@@ -46,7 +46,7 @@ def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
     assert "UPS: on mains power, 100% charge" in cli("status")
     report(cluster, BATTERY, 30)
     assert "UPS: on battery, 90% charge" in cli("status")
-    assert "The pool's machines are powered off" in cli("explain", "m")
+    assert "The pool's machines will be powered off" in cli("explain", "m")
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", step=10)
     assert "its shed claim is created again" in cli("status")
     report(cluster, UNREACHABLE)
@@ -68,7 +68,7 @@ def test_freeze_that_blocks_shedding_is_a_warning(cluster, cli):
     report(cluster, BATTERY)
     for output in (cli("status"), cli("explain", "m")):
         assert "Its machines are not shed" in output
-        assert "The pool's machines are powered off" not in output
+        assert "The pool's machines will be powered off" not in output
 
 
 def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli):
