@@ -96,7 +96,7 @@ class PodVerdict:
     Attributes:
         message: The verdict as a sentence about the pod, without a final period.
         slot: The machine that is or will be powered on for the pod, or None.
-        machines: For each other machine, why it cannot take the pod. "" if it could.
+        machines: For each other machine, why it is not chosen, as the rest of a sentence about the machine.
     """
 
     message: str
@@ -177,18 +177,14 @@ class WakePlanner:
             return PodVerdict(f"it wakes no machine, because {reason}")
         if not self._pools:
             return PodVerdict("it wakes no machine, because no pool has spec.wakeOnDemand")
-        entry, chosen = self._pending_pod(pod), self._choice.placed.get(pod.key)
-        rooms = [*self._other_rooms, *(machine.room for machine in self._machines)]
-        machines = {}
-        for machine in (machine for machine in self._machines if machine.name != chosen):
-            alone = choose_machines([entry], [machine], self._limits, rooms)
-            machines[machine.name] = alone.unplaced.get(pod.key, "").removeprefix(f"{machine.name} ")
+        choice = choose_machines(self._pending, self._machines, self._limits, self._other_rooms, explain=pod.key)
+        chosen, machines = choice.placed.get(pod.key), choice.rejected
         if chosen is not None:
-            action = "it wakes" if chosen in self._choice.wake else "it waits for"
+            action = "it wakes" if chosen in choice.wake else "it waits for"
             return PodVerdict(f"{action} machine {chosen}", self._slots_by_name[chosen], machines)
         if not self._is_ours(pod):
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
-        return PodVerdict(f"no machine can take it: {self._choice.unplaced.get(pod.key, '')}", None, machines)
+        return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
 
     def _adjust_size(self, group: Group, plan: WakePlan) -> None:
         """Add claims up to the pool's `minSize`, or cancel the claims above it that no pod needs."""

@@ -858,6 +858,10 @@ spec:
       type: string
       jsonPath: .status.conditions[?(@.type=="Frozen")].status
       description: Whether power operations are frozen. The Frozen condition gives the reason and end time.
+    - name: UPS
+      type: string
+      jsonPath: .status.ups.state
+      description: State of the pool's UPS.
     - name: LastScale
       type: date
       jsonPath: .status.lastScaleAt
@@ -870,3 +874,23 @@ spec:
       type: date
       jsonPath: .metadata.creationTimestamp
       description: Time since the object was created.
+    - name: Charge
+      type: integer
+      jsonPath: .status.ups.charge
+      description: Charge of the UPS in percent.
+      priority: 1
+    - name: Wake-For
+      type: string
+      jsonPath: .spec.wakeOnDemand.pods
+      description: Which pending pods wake a machine.
+      priority: 1
+    - name: Unserved
+      type: integer
+      jsonPath: .status.wakeOnDemand.unservedPods
+      description: Pending pods that no machine can take.
+      priority: 1
+    - name: Maintenance
+      type: string
+      jsonPath: .spec.maintenance.afterOff
+      description: Time off before a maintenance wake.
+      priority: 1

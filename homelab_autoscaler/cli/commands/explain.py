@@ -142,6 +142,7 @@ def _explain_pod(cluster: Cluster, reference: str) -> PodExplanation:
         view = read_cluster_view(client, namespaces.pop() if len(namespaces) == 1 else None)
     except ForbiddenError as error:
         return explain_pod_partly(pod, groups, str(error), commands)
+    pod = next((other for other in view.all(PodSummary) if other.uid == pod.uid), pod)  # It may have changed.
     return explain_pod(pod, view, read_settings(flag_values={}), commands, cluster.clock.now())
 
 

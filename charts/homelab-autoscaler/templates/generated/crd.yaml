@@ -53,6 +53,10 @@ spec:
           jsonPath: '.status.conditions[?(@.type=="Frozen")].status'
           name: Frozen
           type: string
+        - description: 'State of the pool''s UPS.'
+          jsonPath: '.status.ups.state'
+          name: UPS
+          type: string
         - description: 'Time since the target size changed.'
           jsonPath: '.status.lastScaleAt'
           name: LastScale
@@ -65,6 +69,26 @@ spec:
           jsonPath: '.metadata.creationTimestamp'
           name: Age
           type: date
+        - description: 'Charge of the UPS in percent.'
+          jsonPath: '.status.ups.charge'
+          name: Charge
+          priority: 1
+          type: integer
+        - description: 'Which pending pods wake a machine.'
+          jsonPath: '.spec.wakeOnDemand.pods'
+          name: Wake-For
+          priority: 1
+          type: string
+        - description: 'Pending pods that no machine can take.'
+          jsonPath: '.status.wakeOnDemand.unservedPods'
+          name: Unserved
+          priority: 1
+          type: integer
+        - description: 'Time off before a maintenance wake.'
+          jsonPath: '.spec.maintenance.afterOff'
+          name: Maintenance
+          priority: 1
+          type: string
       name: v2alpha1
       schema:
         openAPIV3Schema:

@@ -574,7 +574,7 @@ data:
         {
           "id": 12,
           "type": "row",
-          "title": "Energy and cost",
+          "title": "Wake on demand, UPS and maintenance",
           "collapsed": false,
           "panels": [],
           "gridPos": {
@@ -586,6 +586,299 @@ data:
         },
         {
           "id": 13,
+          "type": "timeseries",
+          "title": "Pending pods that no machine can take",
+          "description": "`homelab_autoscaler_group_unserved_pods`: Pending pods that no machine with wake on demand can take. Several pools can count the same pod.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (group) (homelab_autoscaler_group_unserved_pods{job=~\"$job\",group=~\"$group\"})",
+              "legendFormat": "{{ "{{" }}group}}",
+              "instant": false,
+              "range": true
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "none",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "custom": {
+                "lineInterpolation": "stepAfter",
+                "fillOpacity": 10
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "tooltip": {
+              "mode": "multi"
+            }
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 22,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 14,
+          "type": "timeseries",
+          "title": "Time until idle release or end of backoff",
+          "description": "`homelab_autoscaler_slot_idle_release_timestamp_seconds`: When wake on demand releases a machine that is idle.\n\n`homelab_autoscaler_slot_wake_backoff_end_timestamp_seconds`: When the last backoff ends for pods that woke a machine and did not run. It can be in the past.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (group, slot) (homelab_autoscaler_slot_idle_release_timestamp_seconds{job=~\"$job\",group=~\"$group\"}) - time() > 0",
+              "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}} idle",
+              "instant": false,
+              "range": true
+            },
+            {
+              "refId": "B",
+              "expr": "max by (group, slot) (homelab_autoscaler_slot_wake_backoff_end_timestamp_seconds{job=~\"$job\",group=~\"$group\"}) - time() > 0",
+              "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}} backoff",
+              "instant": false,
+              "range": true
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "custom": {
+                "lineInterpolation": "stepAfter",
+                "fillOpacity": 10
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "tooltip": {
+              "mode": "multi"
+            }
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 22,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 15,
+          "type": "bargauge",
+          "title": "Top 10 by time powered off",
+          "description": "`homelab_autoscaler_slot_off_since_timestamp_seconds`: Since when a machine in a pool with maintenance wake has been off.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "topk(10, time() - max by (group, slot) (homelab_autoscaler_slot_off_since_timestamp_seconds{job=~\"$job\",group=~\"$group\"}))",
+              "legendFormat": "{{ "{{" }}group}}/{{ "{{" }}slot}}",
+              "instant": true,
+              "range": false
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "displayName": "${__field.labels.group}/${__field.labels.slot}"
+            },
+            "overrides": []
+          },
+          "options": {
+            "reduceOptions": {
+              "calcs": [
+                "lastNotNull"
+              ],
+              "values": false
+            },
+            "orientation": "horizontal",
+            "displayMode": "basic"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 22,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 16,
+          "type": "timeseries",
+          "title": "UPS state",
+          "description": "`homelab_autoscaler_group_ups_state`: 1 for the state of a pool's UPS. States: Unknown, Mains, OnBattery, Shedding, Recovering.\n\n`homelab_autoscaler_slot_shed`: 1 for each machine whose shed claim is created again after a power cut.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (group, state) (homelab_autoscaler_group_ups_state{job=~\"$job\",group=~\"$group\"})",
+              "legendFormat": "{{ "{{" }}group}} {{ "{{" }}state}}",
+              "instant": false,
+              "range": true
+            },
+            {
+              "refId": "B",
+              "expr": "count by (group) (max by (group, slot) (homelab_autoscaler_slot_shed{job=~\"$job\",group=~\"$group\"}))",
+              "legendFormat": "{{ "{{" }}group}} shed claims",
+              "instant": false,
+              "range": true
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "none",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "custom": {
+                "lineInterpolation": "stepAfter",
+                "fillOpacity": 10
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "tooltip": {
+              "mode": "multi"
+            }
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 30,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 17,
+          "type": "timeseries",
+          "title": "UPS charge",
+          "description": "`homelab_autoscaler_group_ups_charge_ratio`: Last known charge of a pool's UPS, from 0 to 1.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (group) (homelab_autoscaler_group_ups_charge_ratio{job=~\"$job\",group=~\"$group\"})",
+              "legendFormat": "{{ "{{" }}group}}",
+              "instant": false,
+              "range": true
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "percentunit",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "custom": {
+                "lineInterpolation": "stepAfter",
+                "fillOpacity": 10
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "tooltip": {
+              "mode": "multi"
+            }
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 30,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 18,
+          "type": "timeseries",
+          "title": "Time until shedding or resume",
+          "description": "`homelab_autoscaler_group_ups_next_change_timestamp_seconds`: On battery, when shedding begins at the latest. While recovering, when the pool resumes at the earliest.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "max by (group) (homelab_autoscaler_group_ups_next_change_timestamp_seconds{job=~\"$job\",group=~\"$group\"}) - time() > 0",
+              "legendFormat": "{{ "{{" }}group}}",
+              "instant": false,
+              "range": true
+            }
+          ],
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0,
+              "color": {
+                "mode": "palette-classic"
+              },
+              "custom": {
+                "lineInterpolation": "stepAfter",
+                "fillOpacity": 10
+              }
+            },
+            "overrides": []
+          },
+          "options": {
+            "tooltip": {
+              "mode": "multi"
+            }
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 30,
+            "w": 8,
+            "h": 8
+          }
+        },
+        {
+          "id": 19,
+          "type": "row",
+          "title": "Energy and cost",
+          "collapsed": false,
+          "panels": [],
+          "gridPos": {
+            "x": 0,
+            "y": 38,
+            "w": 24,
+            "h": 1
+          }
+        },
+        {
+          "id": 20,
           "type": "stat",
           "title": "Current power draw",
           "description": "`homelab_autoscaler_slot_power_watts`: Current power draw of a machine. It is always estimated from spec.watts, because meters are not polled.",
@@ -625,13 +918,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 22,
+            "y": 39,
             "w": 6,
             "h": 4
           }
         },
         {
-          "id": 14,
+          "id": 21,
           "type": "stat",
           "title": "Energy",
           "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is declared (estimated from spec.watts) or measured (read from a meter at shutdown).",
@@ -671,13 +964,13 @@ data:
           },
           "gridPos": {
             "x": 6,
-            "y": 22,
+            "y": 39,
             "w": 6,
             "h": 4
           }
         },
         {
-          "id": 15,
+          "id": 22,
           "type": "stat",
           "title": "Estimated savings compared with always on",
           "description": "`homelab_autoscaler_slot_energy_saved_joules_total`: Energy saved by powering a machine off instead of leaving it idle, estimated from spec.watts.",
@@ -717,13 +1010,13 @@ data:
           },
           "gridPos": {
             "x": 12,
-            "y": 22,
+            "y": 39,
             "w": 6,
             "h": 4
           }
         },
         {
-          "id": 16,
+          "id": 23,
           "type": "stat",
           "title": "Cost",
           "description": "`homelab_autoscaler_slot_cost_total`: Cost of the energy that a machine used, at the price set for its pool.",
@@ -764,13 +1057,13 @@ data:
           },
           "gridPos": {
             "x": 18,
-            "y": 22,
+            "y": 39,
             "w": 6,
             "h": 4
           }
         },
         {
-          "id": 17,
+          "id": 24,
           "type": "timeseries",
           "title": "Power draw",
           "description": "`homelab_autoscaler_slot_power_watts`: Current power draw of a machine. It is always estimated from spec.watts, because meters are not polled.",
@@ -808,13 +1101,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 26,
+            "y": 43,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 18,
+          "id": 25,
           "type": "bargauge",
           "title": "Top 10 by energy",
           "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is declared (estimated from spec.watts) or measured (read from a meter at shutdown).",
@@ -854,13 +1147,13 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 26,
+            "y": 43,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 19,
+          "id": 26,
           "type": "bargauge",
           "title": "Top 10 by time powered on",
           "description": "`homelab_autoscaler_slot_on_seconds_total`: Time for which a machine was powered on.",
@@ -900,26 +1193,26 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 26,
+            "y": 43,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 20,
+          "id": 27,
           "type": "row",
           "title": "Boots and shutdowns",
           "collapsed": false,
           "panels": [],
           "gridPos": {
             "x": 0,
-            "y": 34,
+            "y": 51,
             "w": 24,
             "h": 1
           }
         },
         {
-          "id": 21,
+          "id": 28,
           "type": "bargauge",
           "title": "Boots",
           "description": "`homelab_autoscaler_boot_attempts_total`: Finished boots, by result: ready, failed, or interrupted (for example, the claim was deleted).",
@@ -960,13 +1253,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 35,
+            "y": 52,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 22,
+          "id": 29,
           "type": "bargauge",
           "title": "Drains",
           "description": "`homelab_autoscaler_drains_total`: Finished drains before a shutdown, by result: cleared, timeout, or aborted (the machine stays on).",
@@ -1007,13 +1300,13 @@ data:
           },
           "gridPos": {
             "x": 6,
-            "y": 35,
+            "y": 52,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 23,
+          "id": 30,
           "type": "bargauge",
           "title": "Power Jobs",
           "description": "`homelab_autoscaler_jobs_ended_total`: Finished Jobs (probe, reclaim, shutdown, startup), by result: succeeded, failed, timeout, cancelled (never started) or deleted (while running).",
@@ -1054,13 +1347,13 @@ data:
           },
           "gridPos": {
             "x": 12,
-            "y": 35,
+            "y": 52,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 24,
+          "id": 31,
           "type": "bargauge",
           "title": "Finished claims",
           "description": "`homelab_autoscaler_claims_ended_total`: Finished claims, by phase (completed or failed) and reason.",
@@ -1101,13 +1394,13 @@ data:
           },
           "gridPos": {
             "x": 18,
-            "y": 35,
+            "y": 52,
             "w": 6,
             "h": 8
           }
         },
         {
-          "id": 25,
+          "id": 32,
           "type": "timeseries",
           "title": "Boot duration",
           "description": "`homelab_autoscaler_boot_duration_seconds`: Time from unsuspending the startup Job until the node can accept pods.",
@@ -1152,13 +1445,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 43,
+            "y": 60,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 26,
+          "id": 33,
           "type": "timeseries",
           "title": "Drain duration",
           "description": "`homelab_autoscaler_drain_duration_seconds`: Time from cordoning a node until its pods are gone or the drain times out.",
@@ -1203,13 +1496,13 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 43,
+            "y": 60,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 27,
+          "id": 34,
           "type": "timeseries",
           "title": "Most consecutive attempts per machine",
           "description": "`homelab_autoscaler_slot_failed_boot_attempts`: Consecutive failed boots of a machine. Reset to 0 when the machine becomes ready.\n\n`homelab_autoscaler_slot_shutdown_attempts`: Attempts made in the current shutdown of a machine. 0 unless the slot is in the draining phase.",
@@ -1254,26 +1547,26 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 43,
+            "y": 60,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 28,
+          "id": 35,
           "type": "row",
           "title": "Operator",
           "collapsed": false,
           "panels": [],
           "gridPos": {
             "x": 0,
-            "y": 51,
+            "y": 68,
             "w": 24,
             "h": 1
           }
         },
         {
-          "id": 29,
+          "id": 36,
           "type": "timeseries",
           "title": "Leader",
           "description": "`leader_election_master_status`: 1 if this process is the leader, otherwise 0.",
@@ -1311,13 +1604,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 52,
+            "y": 69,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 30,
+          "id": 37,
           "type": "timeseries",
           "title": "Reconciles",
           "description": "`controller_runtime_reconcile_total`: Reconciles by result.",
@@ -1355,13 +1648,13 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 52,
+            "y": 69,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 31,
+          "id": 38,
           "type": "timeseries",
           "title": "Work queue depth",
           "description": "`workqueue_depth`: Number of keys that are ready to be processed.",
@@ -1399,13 +1692,13 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 52,
+            "y": 69,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 32,
+          "id": 39,
           "type": "timeseries",
           "title": "Calls from Cluster Autoscaler",
           "description": "`homelab_autoscaler_provider_calls_total`: gRPC calls from Cluster Autoscaler, by method and status code.",
@@ -1443,13 +1736,13 @@ data:
           },
           "gridPos": {
             "x": 0,
-            "y": 60,
+            "y": 77,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 33,
+          "id": 40,
           "type": "timeseries",
           "title": "API server requests",
           "description": "`rest_client_requests_total`: Requests to the API server.",
@@ -1487,13 +1780,13 @@ data:
           },
           "gridPos": {
             "x": 8,
-            "y": 60,
+            "y": 77,
             "w": 8,
             "h": 8
           }
         },
         {
-          "id": 34,
+          "id": 41,
           "type": "timeseries",
           "title": "Time since the last watch update",
           "description": "`informer_silence_seconds`: Seconds since the informer last received data from the API server.",
@@ -1531,7 +1824,7 @@ data:
           },
           "gridPos": {
             "x": 16,
-            "y": 60,
+            "y": 77,
             "w": 8,
             "h": 8
           }

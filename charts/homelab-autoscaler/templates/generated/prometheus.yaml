@@ -248,6 +248,48 @@ spec:
           expr: 'max by (group) (homelab_autoscaler_group_condition{condition="MassFailure",status="True"}) == 1'
           labels:
             severity: critical
+        - alert: HomelabAutoscalerUpsOnBattery
+          annotations:
+            description: 'No machine is powered on, and the running machines are shed. Run "homelab-autoscaler ups status" for details.'
+            runbook_url: 'docs/guides/monitoring.md#upsonbattery'
+            summary: 'The UPS of pool {{ "{{" }} $labels.group }} is on battery'
+          expr: 'max by (group) (homelab_autoscaler_group_ups_state{state=~"OnBattery|Shedding"}) == 1'
+          labels:
+            severity: critical
+        - alert: HomelabAutoscalerUpsBlocked
+          annotations:
+            description: 'The machines lose power when the battery is empty. End the freeze or the dry run.'
+            runbook_url: 'docs/reference/reasons.md#upsblocked'
+            summary: 'Pool {{ "{{" }} $labels.group }} is on battery and cannot shed its machines'
+          expr: 'max by (group) (homelab_autoscaler_group_condition{condition="UpsBlocked",status="True"}) == 1'
+          labels:
+            severity: critical
+        - alert: HomelabAutoscalerUpsUnreachable
+          annotations:
+            description: 'The operator notices neither a power cut nor its end. Run "homelab-autoscaler ups status" to see the cause.'
+            runbook_url: 'docs/reference/reasons.md#upsunreachable'
+            summary: 'The UPS of pool {{ "{{" }} $labels.group }} cannot be read'
+          expr: 'max by (group) (homelab_autoscaler_group_condition{condition="UpsUnreachable",status="True"}) == 1'
+          for: '5m'
+          labels:
+            severity: warning
+        - alert: HomelabAutoscalerMaintenanceBootFailed
+          annotations:
+            description: 'The machine may also fail to boot when it is needed. Run "homelab-autoscaler explain {{ "{{" }} $labels.slot }}" for details.'
+            runbook_url: 'docs/reference/reasons.md#maintenancebootfailed'
+            summary: 'Machine {{ "{{" }} $labels.slot }} did not boot for its maintenance wake'
+          expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="MaintenanceBootFailed"}) == 1'
+          labels:
+            severity: warning
+        - alert: HomelabAutoscalerWakeOnDemandNotReady
+          annotations:
+            description: 'Pending pods do not start machines, and idle machines stay on. Run "homelab-autoscaler status" to see the cause.'
+            runbook_url: 'docs/reference/reasons.md#wakeondemandready'
+            summary: 'Wake on demand does not work for pool {{ "{{" }} $labels.group }}'
+          expr: 'max by (group) (homelab_autoscaler_group_condition{condition="WakeOnDemandReady",status="False"}) == 1'
+          for: '5m'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           annotations:
             description: 'Pending pods do not start machines, and idle machines stay on. Check Cluster Autoscaler''s pod and its certificate.'
