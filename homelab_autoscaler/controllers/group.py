@@ -115,7 +115,7 @@ class GroupReconciler:
             status["conditions"] = [entry.to_json() for entry in merged]
         if group.status.observed_generation != group.metadata.generation:
             status["observedGeneration"] = group.metadata.generation
-        self._deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
+        write_group_status(self._deps, group, status)
 
     def _pool_conditions(self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim]) -> list[Condition]:
         # Reports whether Cluster Autoscaler still calls the provider. None if the provider is disabled.
@@ -231,6 +231,11 @@ class GroupReconciler:
     def _patch_finalizers(self, group: Group, finalizers: list[str]) -> None:
         metadata = {"resourceVersion": group.metadata.resource_version, "finalizers": finalizers or None}
         self._deps.client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))
+
+
+def write_group_status(deps: ControllerDependencies, group: Group, status: JsonObject) -> None:
+    """Patch the status if the Group is unchanged, so that no controller overwrites another one's conditions."""
+    deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
 
 
 def _find_condition(group: Group, condition_type: GroupCondition) -> Condition | None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Group, UpsStatus
 from homelab_autoscaler.controllers.api_denials import group_denial_key
+from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
@@ -73,7 +74,7 @@ class UpsReconciler:
             "ups": unset | ups.to_json() if ups else None,
             "conditions": [entry.to_json() for entry in updated.status.conditions],
         }
-        self._deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
+        write_group_status(self._deps, group, status)
         for event in ups_events(group, updated):
             self._deps.recorder.event(group, event.type, event.reason, event.message)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time
@@ -30,7 +30,7 @@ _WARNINGS: Final[dict[str, str]] = {
 class Event(NamedTuple):
     """An event to record on the Group."""
 
-    type: str
+    type: Literal["Normal", "Warning"]
     reason: str
     message: str
 

@@ -35,7 +35,7 @@ from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.time_flags import parse_future_time
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
-from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import ConflictError, ForbiddenError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -244,7 +244,7 @@ def unclaim(
 ) -> None:
     """Release the active claims of machines. The operator drains the machines and powers them off.
 
-    Cluster Autoscaler or a schedule may claim a machine again.
+    Cluster Autoscaler or a schedule may claim a machine again. A claim that was shed in a power cut is not restored.
 
     Examples:
         # Power off two machines and wait until they are off
@@ -324,6 +324,11 @@ def _forget_shed_claim(client: Client, target: NodeClaim | Node) -> bool:
         client.patch(Node, slot.name, slot.namespace, patch)
     except NotFoundError:
         return False
+    except ForbiddenError as error:
+        raise CommandError(
+            "its claim was shed in a power cut, and discarding it needs permission to patch the slot. Ask a user with "
+            "the role homelab-autoscaler-admin, or run the command again after the pool has resumed."
+        ) from error
     typer.echo(f"the claim of {slot.name} will not be restored after the power cut")
     return True
 

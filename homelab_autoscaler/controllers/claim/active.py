@@ -1,4 +1,4 @@
-"""The checks for an active claim: immediate failures, attempts, finalizer, pauses, expiry, heartbeat and deadline.
+"""The checks for an active claim: immediate failures, attempts, pauses, expiry, shedding, heartbeat and deadline.
 
 A claim has two time limits. It fails if it is not ready by its *deadline* (`spec.deadlineAt`). It stops requesting its
 machine at its *expiry* (`spec.expiresAt`).
@@ -30,6 +30,7 @@ from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.controllers.claim.cleanup import (
     claims_to_summarize,
     complete_expired,
+    complete_shed,
     reconcile_deleting,
     record_summary,
 )
@@ -184,8 +185,7 @@ def _shed(deps: ControllerDependencies, cached: SlotSnapshot, claim: NodeClaim) 
     if snapshot is None or current is None or current.uid != claim.uid or record_requests(deps, snapshot).stop:
         return
     if not current.committed and current.phase is ClaimPhase.PENDING:
-        message = "the pool was shed because of a power cut, before the boot started"
-        deps.claim_status.transition(current, ClaimPhase.COMPLETED, Reason.UPS_SHED, message)
+        complete_shed(deps, current)
     else:
         deps.claim_factory.release(current, Reason.UPS_SHED)
 

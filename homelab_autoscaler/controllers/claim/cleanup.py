@@ -84,6 +84,12 @@ def complete_expired(deps: ControllerDependencies, claim: NodeClaim) -> None:
     )
 
 
+def complete_shed(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """Complete a claim that is shed before its startup began."""
+    message = "the pool was shed because of a power cut, before the boot started"
+    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, Reason.UPS_SHED, message)
+
+
 def _complete(
     deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str = "", *, power_unknown: bool = False
 ) -> None:

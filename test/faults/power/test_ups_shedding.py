@@ -1,7 +1,9 @@
 """A power cut sheds a pool and restores it afterwards, in combination with the other features."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
+from unittest.mock import patch
 
 import pytest
 from virtual.cluster import NAMESPACE
@@ -14,6 +16,7 @@ from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as claim_commands
+from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import resume_annotation
 
@@ -66,6 +69,12 @@ def protect_pod(cluster):
 
 def has_record(cluster):
     return names.ANNOTATION_SHED_CLAIM in cluster.slot().metadata.annotations
+
+
+def unclaim(cluster):
+    connection = nullcontext(Cluster(cluster.client, cluster.clock, NAMESPACE))
+    with patch.object(claim_commands, "open_cluster", return_value=connection):
+        claim_commands.unclaim(["m"])
 
 
 def cut_power(cluster):
@@ -256,6 +265,17 @@ def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
     assert cluster.condition(group(cluster), "UpsBlocked") is None
 
 
+@pytest.mark.slow
+def test_unclaim_without_permission_to_patch_slot_names_the_fix(cluster):
+    boot(cluster)
+    shed(cluster)
+    denial = (403, b'{"kind": "Status", "reason": "Forbidden", "code": 403}')
+    cluster.client.transport.interceptor = lambda method, _: denial if method == "PATCH" else None
+    with pytest.raises(CommandError, match="homelab-autoscaler-admin"):
+        unclaim(cluster)
+    assert has_record(cluster)
+
+
 def test_dry_run_predicts_shedding(cluster):
     boot(cluster)
     cluster.kill_operator()
@@ -291,7 +311,7 @@ def test_shed_claim_is_not_restored(cluster, cause):
     shed(cluster)
     assert has_record(cluster)
     if cause == "unclaim":
-        claim_commands._release(Cluster(cluster.client, cluster.clock, NAMESPACE), cluster.slot(), force=False)
+        unclaim(cluster)
     elif cause == "kill switch":
         cluster.apply_schedule(schedule=ALL_DAY, mode="OnDemand", killSwitch=True)
         cluster.run(5)

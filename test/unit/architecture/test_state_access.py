@@ -55,6 +55,8 @@ READABLE_STATUS_FIELDS = {
     "last_claim": "the attempt count and the name of the next claim derive from it",
     "manager_away": "time without an operator counts as unknown energy use",
     "meters": "a power Job is told which meters have worked before; it never selects an operation",
+    "model_copy": "not a field: the UPS controller builds the status that it writes",
+    "ups": "the state of a power cut and its timers must survive a restart",
     "observed_generation": "shows whether the spec has changed",
     "spot_schedule": "the last known answer of a schedule provider must survive a restart",
     **dict.fromkeys(

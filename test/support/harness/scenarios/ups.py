@@ -51,7 +51,9 @@ def _wait_until_restored(pool: VirtualPool, machine: str) -> None:
     pool.until("no record", lambda: names.ANNOTATION_SHED_CLAIM not in pool.slot(machine).metadata.annotations)
 
 
-UPS_SCENARIOS: Final = tuple(
-    Scenario(run, before, group={"ups": UPS_SPEC}, wait_for_end=_wait_until_restored, virtual_only=True)
-    for run, before in ((power_cut_and_return, _claim_manually), (power_cut_with_pending_claim, None))
+_COMMON: Final = {"group": {"ups": UPS_SPEC}, "wait_for_end": _wait_until_restored, "virtual_only": True}
+UPS_SCENARIOS: Final = (
+    Scenario(power_cut_and_return, before=_claim_manually, **_COMMON),
+    # The finished claim keeps the time that it had left and its last wait, which depend on when the operator ran.
+    Scenario(power_cut_with_pending_claim, benign=(r"claim \S+claim1 .*(paused-timers|Waiting).*",), **_COMMON),
 )
