@@ -93,6 +93,7 @@ ADOPTION: Final = ClaimSource(
     released_when_idle=True,
     machine_already_running=True,
     manager_only=True,
+    yields_to_users=True,
     restored_after_power_cycle_test=True,
     restored_after_power_cut=True,
 )
@@ -119,6 +120,7 @@ MANUAL_POWER_ON: Final = ClaimSource(
 WAKE_ON_DEMAND: Final = ClaimSource(
     call=Call.WAKE_ON_DEMAND,
     description="a pending pod",
+    yields_to_users=True,
     protects_from_scale_down=True,
     kept_by_provider=True,
     released_when_idle=True,

@@ -1,4 +1,4 @@
-"""The conditions that report problems of maintenance wake. Each is also published as a warning event of that name."""
+"""The conditions that report problems of maintenance wake."""
 
 from __future__ import annotations
 
