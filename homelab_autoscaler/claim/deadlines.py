@@ -57,7 +57,8 @@ def cordon_extension_end(claim: NodeClaim, node: CoreNode | None, now: datetime)
     Tools such as kured cordon a node before they upgrade or reboot it, and uncordon it afterwards.
     """
     expires_at = claim.spec.expires_at
-    if not (claim.wants_machine and source_of(claim).extended_by_cordon and node and has_foreign_cordon(node)):
+    is_ready = claim.wants_machine and claim.phase is ClaimPhase.READY
+    if not (is_ready and source_of(claim).extended_by_cordon and node and has_foreign_cordon(node)):
         return None
     return expires_at + MAX_CORDON_WAIT if expires_at and now < expires_at + MAX_CORDON_WAIT else None
 

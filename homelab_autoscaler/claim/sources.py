@@ -157,6 +157,11 @@ def source_of(claim: NodeClaim) -> ClaimSource:
     return SOURCES[claim.spec.request.call]
 
 
+def is_in_target(claim: NodeClaim) -> bool:
+    """Return whether the claim counts towards its pool's target size."""
+    return claim.wants_machine and not source_of(claim).is_background
+
+
 def describe_requester(claim: NodeClaim) -> str:
     """Return who requested the machine, as in "requested by a schedule". A user's `requestedBy` is not verified."""
     source, name = source_of(claim), claim.spec.requested_by

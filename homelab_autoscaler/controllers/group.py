@@ -12,6 +12,7 @@ from homelab_api.conditions import Severity, merge_conditions, new_condition, wi
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState, Reason
+from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
@@ -20,6 +21,7 @@ from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, MergePatch, Request, Result
@@ -90,7 +92,7 @@ class GroupReconciler:
     ) -> None:
         powered_on = sum(self._counts_as_on(slot) for slot in slots)
         # The number of machines that are requested to be on.
-        target = len({claim.slot_name for claim in claims if claim.wants_machine})
+        target = len({claim.slot_name for claim in claims if is_in_target(claim)})
         status: JsonObject = {
             "slots": len(slots),
             "on": powered_on,
@@ -126,6 +128,7 @@ class GroupReconciler:
             *(autoscaler_calls.conditions(group.status.conditions) if autoscaler_calls is not None else []),
             *self._startup_taint_conditions(group),
             *self._denial_conditions(group),
+            *invalid_spec_conditions(group),
         ]
 
     def _mass_failure_conditions(self, group: Group, claims: Sequence[NodeClaim]) -> list[Condition]:

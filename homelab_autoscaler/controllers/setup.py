@@ -11,6 +11,7 @@ from homelab_autoscaler.controllers import (
     group,
     idle,
     job_monitor,
+    maintenance,
     node_memory,
     observation,
     power_cycle,
@@ -78,6 +79,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     shipped_schedules.setup(manager, deps)
     wake.setup(manager, deps)
     idle.setup(manager, deps)
+    maintenance.setup(manager, deps)
     if not options.dry_run:
         node_memory.setup(manager, deps)
         reclaim_controller.setup(manager, deps)

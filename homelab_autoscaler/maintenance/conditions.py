@@ -8,24 +8,23 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import GroupCondition, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.maintenance.plan import validate_maintenance
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.maintenance.record import MaintenanceRecord
 
 
-def boot_failed_condition(slot: Node) -> Condition | None:
-    """Return a condition if a maintenance boot has failed and no boot has succeeded since, or None."""
-    record = MaintenanceRecord.read(slot)
+def boot_failed_conditions(slot: Node, record: MaintenanceRecord | None) -> list[Condition]:
+    """Return a condition if a maintenance boot has failed and no boot has succeeded since."""
     if record is None or not record.failures:
-        return None
+        return []
     message = (
         f"the machine did not come up for maintenance ({record.failure}, attempt {record.failures}), so it may also "
         f"fail when it is needed. Fix the cause, then run `homelab-autoscaler claim {slot.name} --for 15m` to test it"
     )
-    return new_condition(SlotCondition.MAINTENANCE_BOOT_FAILED, True, "BootFailed", message)
+    return [new_condition(SlotCondition.MAINTENANCE_BOOT_FAILED, True, "BootFailed", message)]
 
 
 def blocked_condition(snapshot: SlotSnapshot) -> Condition | None:
@@ -44,7 +43,9 @@ def invalid_spec_conditions(group: Group) -> list[Condition]:
     """Return the InvalidMaintenance condition. It is False only if the Group has had it."""
     condition_type = GroupCondition.INVALID_MAINTENANCE
     if errors := validate_maintenance(group.spec.maintenance) if group.spec.maintenance else []:
-        return [new_condition(condition_type, True, "InvalidWindows", f"{errors[0]}. No machine is woken until then")]
+        return [
+            new_condition(condition_type, True, "InvalidWindows", f"{errors[0]}. No machine is woken for maintenance")
+        ]
     return [
         new_condition(entry.type, False, "Valid") for entry in group.status.conditions if entry.type == condition_type
     ]

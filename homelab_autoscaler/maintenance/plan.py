@@ -11,21 +11,22 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import Windows
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase, Maintenance
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import MAINTENANCE
+from homelab_autoscaler.claim.ranking import locked_until
+from homelab_autoscaler.claim.sources import MAINTENANCE, is_in_target
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS, MaintenanceRecord, current_record, is_wake
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.schedule.window import is_window_open, next_change
 from homelab_autoscaler.slot.freeze import find_active_freeze
-from homelab_autoscaler.slot.lock import read_lock
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
-    from homelab_api.v2alpha1 import Group, Maintenance
+    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.settings import Settings
@@ -92,6 +93,32 @@ def next_wake(snapshot: SlotSnapshot, settings: Settings) -> NextWake | None:
     return NextWake(off_since, due_at, at, _slot_blocker(snapshot, group, settings))
 
 
+def machine_to_wake(wakes: Mapping[str, NextWake], now: datetime) -> str | None:
+    """Return the name of the slot that is to be claimed now, given the result of `plan_wakes`."""
+    return next((name for name, wake in wakes.items() if wake.starts_at(now)), None)
+
+
+def missing_expiry(snapshot: SlotSnapshot) -> datetime | None:
+    """Return the `spec.expiresAt` to set on the slot's maintenance claim, or None if it needs none now.
+
+    The duration counts from readiness. A claim that still waits for its boot when the window closes expires at once.
+    """
+    claim, now = snapshot.owning_claim, snapshot.now.replace(microsecond=0)
+    if claim is None or not is_wake(claim) or not claim.wants_machine or claim.spec.expires_at is not None:
+        return None
+    spec = snapshot.group.spec.maintenance if snapshot.group else None
+    if claim.phase is ClaimPhase.READY:
+        return min(claim.status.ready_at or now, now) + (spec or Maintenance()).duration
+    is_waiting = claim.phase is ClaimPhase.PENDING and not claim.committed
+    return now if is_waiting and (spec is None or next_open_time(spec, now) != now) else None
+
+
+def is_at_max_size(snapshots: Sequence[SlotSnapshot]) -> bool:
+    """Return whether the pool, given as all its slots, may not get another machine."""
+    max_size = snapshots[0].group.spec.max_size if snapshots and snapshots[0].group else None
+    return max_size is not None and sum(any(map(is_in_target, entry.claims)) for entry in snapshots) >= max_size
+
+
 def wake_request(group: Group) -> ClaimRequest:
     """Return the parameters of a maintenance claim. It gets its expiry when the machine is ready."""
     return ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time)
@@ -140,18 +167,13 @@ def _slot_blocker(snapshot: SlotSnapshot, group: Group, settings: Settings) -> s
     if obstacle := next(find_obstacles(inputs, now, settings), None):
         return obstacle.message
     schedules = SlotSchedules(ScheduleStateCache())
-    closed, lock, grace_end = (
-        schedules.find_closed(snapshot.schedules, now),
-        read_lock(slot),
-        snapshot.return_grace_until,
-    )
-    is_locked = lock is not None and now < lock.expires_at(now, settings.lock_timeout, settings.lock_hold_limit)
+    closed, grace_end = schedules.find_closed(snapshot.schedules, now), snapshot.return_grace_until
     blockers = (
         closed and closed.message,
         schedules.requires_machine(snapshot.schedules, now) and "its schedule decides whether it is on in this window",
         grace_end and f"its owner has just returned it, and may use it until {format_time(grace_end)}",
         snapshot.owning_claim is not None and "its last claim is still being cleaned up",
-        is_locked and "its slot is locked",
+        locked_until(slot, now, settings) and "its slot is locked",
         snapshot.needs_takeover and "its slot has not been taken over from the previous controller yet",
         group.deleting and "its Group is being deleted",
     )
@@ -165,6 +187,4 @@ def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
         # A force-deleted claim leaves only a pending shutdown, which does not name its source.
         if (claim is not None and is_wake(claim)) or (snapshot.orphaned_shutdown and snapshot.is_kubelet_running):
             return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"
-    requested = sum(any(claim.wants_machine for claim in snapshot.claims) for snapshot in snapshots)
-    max_size = snapshots[0].group.spec.max_size if snapshots[0].group else None
-    return f"the pool is at its spec.maxSize of {max_size}" if max_size is not None and requested >= max_size else ""
+    return "the pool has reached its spec.maxSize" if is_at_max_size(snapshots) else ""

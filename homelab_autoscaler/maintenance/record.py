@@ -17,6 +17,7 @@ from homelab_autoscaler.claim.sources import MAINTENANCE, source_of
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
 from homelab_autoscaler.phase.history import last_running_at
 from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -119,7 +120,7 @@ def _follow_wake(snapshot: SlotSnapshot, record: MaintenanceRecord, now: datetim
         return record
     record = replace(record, is_waking=False)
     if wake is None:  # It was deleted before its startup began, or force-deleted.
-        return replace(record, missed_at=now)
+        return record if find_power_cut(snapshot.group) else replace(record, missed_at=now)
     reason = _outcome(wake)
     if reason in INTERRUPTIONS:
         return replace(record, was_on=False)

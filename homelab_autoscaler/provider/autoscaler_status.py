@@ -47,6 +47,12 @@ class AutoscalerCallTracker:
         self._waiting_for_call_since = self._clock.monotonic()
         self._last_call = self._clock.now()
 
+    @property
+    def is_connected(self) -> bool:
+        """Whether the autoscaler has called this process recently."""
+        is_recent = self._clock.monotonic() - self._waiting_for_call_since < DISCONNECTED_AFTER
+        return is_recent and self._last_call is not None
+
     def conditions(self, current: Sequence[Condition]) -> list[Condition]:
         """Return the AutoscalerConnected condition, or nothing while a new leader waits for its first call.
 

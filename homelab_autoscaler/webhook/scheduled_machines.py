@@ -49,7 +49,7 @@ class ScheduledMachineValidator:
             return allow()
         old = request.decode_old(ScheduledMachine) if request.operation == "UPDATE" else None
         old_errors = validate_spec(old.spec, old.name) if old else ()
-        causes = _new_causes(validate_spec(schedule.spec, schedule.name), old_errors)
+        causes = new_causes(validate_spec(schedule.spec, schedule.name), old_errors)
         warnings = [*spec_warnings(schedule.spec), *self._slot_warnings(schedule)]
         return reject(causes, warnings) if causes else allow(*warnings)
 
@@ -77,11 +77,12 @@ def validate_time_based_schedule(request: AdmissionRequest) -> Decision:
         return allow()
     spec = request.decode(TimeBasedSpotSchedule).spec
     old = request.decode_old(TimeBasedSpotSchedule) if request.operation == "UPDATE" else None
-    causes = _new_causes(validate_windows(spec, "spec"), validate_windows(old.spec, "spec") if old else ())
+    causes = new_causes(validate_windows(spec, "spec"), validate_windows(old.spec, "spec") if old else ())
     return reject(causes) if causes else allow(*empty_list_warnings(spec))
 
 
-def _new_causes(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) -> list[FieldCause]:
+def new_causes(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) -> list[FieldCause]:
+    """Return a cause of rejection for each error that the old object did not have."""
     return [
         FieldCause(error.field, f"Invalid value: {error.message}", "FieldValueInvalid")
         for error in _new_errors(errors, old_errors)

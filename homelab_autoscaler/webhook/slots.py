@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.driver_catalog import DRIVERS, is_relay
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.maintenance.plan import validate_maintenance
 from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.provider.options import parse_threshold
 from homelab_autoscaler.provider.template import missing_capacity_message
@@ -15,12 +16,14 @@ from homelab_autoscaler.schedule.validation import pattern_warnings, validate_pa
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.webhook.rejection import reject
+from homelab_autoscaler.webhook.scheduled_machines import new_causes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.pod_policy import PodPolicy
+    from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, SlotsByDevice
 
 _NODE_NAME_PATH = "spec.kubernetesNodeName"
@@ -211,8 +214,12 @@ def _startup_warnings(slot: Node) -> Iterable[str]:
         yield f"{path} cannot boot the machine while the relay is on. Set idleBelowWatts, or add it to the shutdown"
 
 
+def _maintenance_errors(group: Group | None) -> list[FieldError]:
+    return validate_maintenance(group.spec.maintenance) if group and group.spec.maintenance else []
+
+
 class GroupValidator:
-    """Rejects a Group whose readiness taints conflict with its slots' taints, and warns about size and capacity.
+    """Rejects a Group with conflicting taints or invalid maintenance windows, and warns about size and capacity.
 
     Args:
         slots_of_group: Returns the slots of a Group, given its namespace and name.
@@ -230,6 +237,7 @@ class GroupValidator:
         slots = list(self._slots_of_group(group.namespace, group.name))
         warnings = list(self._warnings(group, slots))
         causes = [] if group.deleting else list(self._validate_taints(group, old, slots))
+        causes += new_causes(_maintenance_errors(group), _maintenance_errors(old))
         return reject(causes, warnings) if causes else allow(*warnings)
 
     def _validate_taints(self, group: Group, old: Group | None, slots: Iterable[Node]) -> Iterable[FieldCause]:

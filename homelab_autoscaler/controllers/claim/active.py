@@ -23,7 +23,7 @@ from homelab_api.v2alpha1 import (
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import next_attempt
-from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
+from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.claim.validation import invalid_claim_fields
@@ -100,7 +100,9 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
     claim = _record_pause(deps, snapshot, claim)
-    if is_expired(claim, snapshot.now) and not snapshot.must_postpone_release(claim):
+    if is_expired(claim, snapshot.now) and not (
+        snapshot.must_postpone_release(claim) or _is_extended(deps, snapshot, claim)
+    ):
         _expire(deps, snapshot, claim)
     elif claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps)) is not None:
         _shed(deps, snapshot, claim)
@@ -151,16 +153,27 @@ def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSn
 def limit_requeue_to_expiry(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, requeue_at: datetime | None
 ) -> datetime | None:
-    """Bring the requeue time forward to the claim's expiry, or to the end of a freeze that postpones the expiry.
+    """Bring the requeue time forward to the claim's expiry, or to the end of a freeze or cordon that postpones it.
 
     If `requeue_at` is None, that time is compared with the next periodic resync instead.
     """
     expires_at = claim.spec.expires_at
     if is_expired(claim, snapshot.now):
-        expires_at = snapshot.freeze.until if snapshot.freeze else None
+        extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
+        expires_at = snapshot.freeze.until if snapshot.freeze else extension_end
     if expires_at is None or not claim.wants_machine:
         return requeue_at
     return min(expires_at, requeue_at or snapshot.now + timedelta(seconds=deps.settings.idle_resync))
+
+
+def _is_extended(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether a cordon postpones the expiry. A cordon that is not in the cache yet counts too."""
+    if not source_of(claim).extended_by_cordon:
+        return False
+    if cordon_extension_end(claim, snapshot.node, snapshot.now):
+        return True
+    fresh = deps.uncached_snapshots.read(*snapshot.key)
+    return fresh is not None and cordon_extension_end(claim, fresh.node, fresh.now) is not None
 
 
 def _expire(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:

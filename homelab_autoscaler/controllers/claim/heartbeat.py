@@ -29,7 +29,7 @@ from homelab_api.v2alpha1 import (
     PowerState,
     Reason,
 )
-from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.claim.deadlines import boot_window, cordon_extension_end
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -74,7 +74,9 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
         return min(deadline, next_poll)
     if snapshot.heartbeat_lost is None:
         return next_poll  # The stored loss is not enough to fail the claim. The current snapshot must confirm it.
-    delay_end = _mass_failure_delay_end(deps, snapshot, claim)
+    # The reboot of an upgrade can take longer than a boot window.
+    extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
+    delay_end = extension_end or _mass_failure_delay_end(deps, snapshot, claim)
     if delay_end is not None:
         return min(delay_end, next_poll)
     message = (

@@ -22,6 +22,7 @@ from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot import (
     cleanup,
     finalizer,
+    maintenance,
     next_claim,
     operations,
     pending_shutdown,
@@ -55,6 +56,8 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     power_on.record_power_on,
     operations.watch_unsuspended_job,
     cleanup.record_shared_devices,
+    maintenance.update_record,
+    maintenance.set_expiry,
 )
 """These run first, even for a misconfigured or reclaimed slot.
 
@@ -67,6 +70,7 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     cleanup.record_power_devices,
     cleanup.record_foreign_lock,
     cleanup.release_orphaned_schedule_claim,
+    next_claim.replace_background_claim,
     cleanup.record_local_storage,
     cleanup.sync_grace_cordon,
     # Finish what earlier operations have left behind.

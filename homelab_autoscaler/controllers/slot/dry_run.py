@@ -14,8 +14,9 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import KubeObject, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
-from homelab_autoscaler.claim.deadlines import is_expired
+from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired
 from homelab_autoscaler.controllers.claim.active import attempt_number, find_failure
+from homelab_autoscaler.controllers.slot.maintenance import read_pool
 from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
@@ -29,6 +30,7 @@ from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_w
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
+from homelab_autoscaler.maintenance.plan import missing_expiry, next_wake, plan_wakes, wake_request
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
 from homelab_autoscaler.reclaim.restore import return_annotations
 from homelab_autoscaler.schedule.backend.slot import find_claim_blocker, plan_return
@@ -144,6 +146,14 @@ class _Prediction:
         if not claim.status.attempt:
             claim = _with_status(claim, attempt=attempt_number(deps, snapshot.slot, claim, snapshot.now))
             self._put(claim)
+        if (
+            snapshot.owning_claim
+            and claim.uid == snapshot.owning_claim.uid
+            and (expires_at := missing_expiry(snapshot))
+        ):
+            claim = claim.model_copy(update={"spec": claim.spec.model_copy(update={"expires_at": expires_at})})
+        extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
+        self._recheck(extension_end)
         if (failure := find_failure(deps, snapshot, claim)) is not None:
             self._actions.append(f"fail claim {claim.name} ({failure.reason})")
             self._put(_with_status(claim, phase=ClaimPhase.FAILED, reason=failure.reason, finished_at=snapshot.now))
@@ -151,7 +161,7 @@ class _Prediction:
             self._follow_failed_startup(claim, job)
         elif (shed := claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps))) and shed.uid == claim.uid:
             self._release(claim, Reason.UPS_SHED, "the pool is shed because of a power cut")
-        elif is_expired(claim, snapshot.now):
+        elif is_expired(claim, snapshot.now) and not extension_end:
             self._release(claim, Reason.EXPIRED, "it has expired")
         elif claim.wants_machine and (objection := deps.schedules.objection_to(snapshot, claim)):
             schedule = effective_schedule(snapshot.schedules)
@@ -212,9 +222,9 @@ class _Prediction:
             self._snapshot = replace(self._snapshot, node=None)
 
     def _add_due_claim(self) -> None:
-        """Add the claim with which a schedule or a manual request would follow the last one."""
+        """Add the claim that a schedule, a manual request or a maintenance wake would create."""
         deps, snapshot = self._deps, self._snapshot
-        request = self._schedule_request() or due_request(deps, snapshot)
+        request = self._schedule_request() or due_request(deps, snapshot) or self._maintenance_request()
         if request is None:
             return
         claim = deps.claim_factory.build(snapshot.slot, request)
@@ -235,6 +245,16 @@ class _Prediction:
         blocker = find_claim_blocker(deps, snapshot)
         self._recheck(blocker.requeue_at if blocker else None)
         return None if blocker else request
+
+    def _maintenance_request(self) -> ClaimRequest | None:
+        deps, snapshot = self._deps, self._snapshot
+        wake = next_wake(snapshot, deps.settings)
+        self._recheck(wake.at if wake else None)
+        if wake is None or snapshot.group is None or not wake.starts_at(snapshot.now):
+            return None
+        others = [other for other in read_pool(deps, snapshot.group) if other.key != snapshot.key]
+        is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].starts_at(snapshot.now)
+        return wake_request(snapshot.group) if is_first else None
 
     def _follow_operation(self) -> None:
         snapshot, claim, name = self._snapshot, self._snapshot.owning_claim, self._snapshot.slot.name

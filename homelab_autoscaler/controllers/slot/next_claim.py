@@ -15,6 +15,7 @@ from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.names import is_next_name_free
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import conditions, handover
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
@@ -63,6 +64,21 @@ def renew_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepR
     return StepResult(due_at and max(due_at, deps.after_requeue_delay(snapshot.now)), (waiting,))
 
 
+def replace_background_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Hand the machine of a background claim over to its schedule as soon as a window requests it."""
+    return (
+        stop_and_requeue(deps, snapshot)
+        if _yields_to_schedule(deps, snapshot) and hand_over(deps, snapshot)
+        else CONTINUE
+    )
+
+
+def _yields_to_schedule(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    claim = snapshot.owning_claim
+    is_background = claim is not None and claim.wants_machine and source_of(claim).is_background
+    return is_background and deps.schedules.due_request(snapshot) is not None
+
+
 def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     """Create the successor of the owning claim if it is due. Return whether it was created."""
     snapshot = deps.uncached_snapshots.read(*cached.key) if due_request(deps, cached) else None
@@ -80,7 +96,8 @@ def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
 def due_request(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool = False) -> ClaimRequest | None:
     """Return the successor that is to be created now, or None. This writes nothing."""
     claim = snapshot.owning_claim
-    if claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now):
+    is_current = claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now)
+    if is_current and not _yields_to_schedule(deps, snapshot):
         return None  # The claim was extended, or it is the successor.
     request = handover.find_successor_request(snapshot, RunningOperatorState(deps, uncached=uncached))
     due_at = handover.successor_due_at(snapshot, deps.settings)

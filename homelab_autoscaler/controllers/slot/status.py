@@ -15,6 +15,8 @@ from homelab_autoscaler.lifecycle.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
+from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_conditions
+from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.phase import next_history_expiry
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 
@@ -48,6 +50,8 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.NODE_CAPACITY_MISMATCH,
     SlotCondition.CIRCUIT_LIMITS_DIFFER,
     SlotCondition.POWER_MISMATCH,
+    SlotCondition.MAINTENANCE_BOOT_FAILED,
+    SlotCondition.MAINTENANCE_BLOCKED,
 )
 """The conditions that this controller sets while they apply and removes afterwards."""
 
@@ -107,10 +111,12 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         invalid_annotation_condition(snapshot),
         skipped_metadata_condition(snapshot),
         capacity_mismatch_condition(snapshot),
+        blocked_condition(snapshot),
     )
     for warning in filter(None, warnings):
         publish_if_changed(deps, snapshot, warning, reason=warning.type)
         changes.append(warning)
+    changes += boot_failed_conditions(slot, MaintenanceRecord.read(slot))
     renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
     # This is a NeedsHuman condition. It must not replace one that reports another problem.
     if renamed is not None and all(entry.type != renamed.type for entry in changes):

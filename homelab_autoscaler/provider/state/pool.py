@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.names import parse_claim_provider_id
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import find_owning_claim, is_being_scaled_down, observed_power
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
@@ -282,7 +283,7 @@ class PoolState:
         if self.protection.reason(slot.spec.kubernetes_node_name, node, slot):
             return False  # The autoscaler would taint and drain it with its own permissions.
         claim = self._owning_claim(slot)
-        if claim is not None and claim.active and not self.index.is_reclaimed(key_of(slot)):
+        if claim and claim.active and not (source_of(claim).is_background or self.index.is_reclaimed(key_of(slot))):
             return not (is_reused_node_starting(claim, node) or _waits_for_pool_labels(ref, claim, node))
         if node is None or not is_being_scaled_down(node):
             return False

@@ -192,8 +192,9 @@ def build_view(
         owning_claim = find_owning_claim(claims)
         if owning_claim is not None:
             owning_claims[slot.name] = owning_claim
-        active_claims.extend((slot, claim) for claim in claims if claim.active)
-        failed_boots.extend((slot, claim) for claim in claims if is_unacknowledged_boot_failure(claim))
+        visible = [claim for claim in claims if not source_of(claim).is_background]
+        active_claims.extend((slot, claim) for claim in visible if claim.active)
+        failed_boots.extend((slot, claim) for claim in visible if is_unacknowledged_boot_failure(claim))
         availability = availability_input(index, slot, claims)
         schedules = index.schedules_of(key_of(slot))
         is_handover = can_take_over(availability)
@@ -205,7 +206,7 @@ def build_view(
         if reason is None:
             free.append(slot)
             ranks[slot.name] = slot_rank(slot, availability.node, now, settings, is_running=is_handover)
-        elif not any(claim.wants_machine for claim in claims):
+        elif not any(claim.wants_machine for claim in visible):
             unavailable[slot.name] = reason
             change_times.append(exhaustion_ends_at(slot, now, settings))
     change_times.extend(lock_expiry_times(free, now, settings))  # A slot lock affects the order of `free`.

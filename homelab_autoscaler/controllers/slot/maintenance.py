@@ -1,0 +1,57 @@
+"""The steps of the slot controller that keep the maintenance record and end a maintenance wake.
+
+Each step makes at most one write, which follows from stored objects alone. After a crash it is simply repeated.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.maintenance.conditions import boot_failed_conditions
+from homelab_autoscaler.maintenance.plan import missing_expiry
+from homelab_autoscaler.maintenance.record import MaintenanceRecord, current_record
+from homelab_autoscaler.runtime import MergePatch
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+
+def update_record(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Store the maintenance record. Remove it if the pool has no maintenance, because it would become outdated."""
+    if snapshot.group is None or snapshot.slot.deleting:
+        return CONTINUE
+    record = current_record(snapshot) if snapshot.group.spec.maintenance else None
+    value = record.serialize() if record else None
+    if snapshot.slot.metadata.annotations.get(names.ANNOTATION_MAINTENANCE) == value:
+        return CONTINUE
+    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_MAINTENANCE: value}})
+    stored = MaintenanceRecord.read(snapshot.slot)
+    if record and record.failures > (stored.failures if stored else 0):
+        (failed,) = boot_failed_conditions(snapshot.slot, record)
+        deps.recorder.event(snapshot.slot, "Warning", failed.type, failed.message)
+    return stop_and_requeue(deps, snapshot)
+
+
+def set_expiry(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Give a maintenance claim its `spec.expiresAt`. The claim controller then ends it like any other claim."""
+    claim, expires_at = snapshot.owning_claim, missing_expiry(snapshot)
+    if claim is None or expires_at is None:
+        return CONTINUE
+    metadata = {"resourceVersion": claim.metadata.resource_version}
+    patch = MergePatch({"metadata": metadata, "spec": {"expiresAt": format_time(expires_at)}})
+    deps.client.patch(NodeClaim, claim.name, claim.namespace, patch)
+    return stop_and_requeue(deps, snapshot)
+
+
+def read_pool(deps: ControllerDependencies, group: Group) -> list[SlotSnapshot]:
+    """Return the cached snapshots of the pool's slots."""
+    slots = deps.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
+    return [snapshot for slot in slots if (snapshot := deps.snapshots.read(slot.namespace, slot.name))]
