@@ -16,7 +16,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api.v2alpha1 import NodeClaim, PowerState
+from homelab_api.v2alpha1 import NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockHeldError
@@ -68,7 +68,7 @@ def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: N
         # The owner has just returned the machine, and no power command is sent during a reclaim. Only the shutdowns
         # that the slot recorded before the reclaim can matter.
         wait_from = list(snapshot.shutdown_record.start_times)
-    elif claim.is_successor and not snapshot.shutdown_record.in_progress:
+    elif (claim.is_successor or _has_replaced_claim(snapshot)) and not snapshot.shutdown_record.in_progress:
         # The operator has followed this machine throughout. Each shutdown Job was counted before it could run.
         record = snapshot.shutdown_record
         attempts = (other.status.last_shutdown_attempt_at for other in snapshot.claims)
@@ -81,6 +81,12 @@ def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: N
         return None
     until = max(wait_from) + timedelta(seconds=deps.settings.lock_timeout)
     return until if snapshot.now < until else None
+
+
+def _has_replaced_claim(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine is still on for a claim that has yielded, for example to one created with kubectl."""
+    replaced = (other for other in snapshot.claims if other.status.reason is Reason.SUPERSEDED)
+    return any(other.committed and source_of(other).yields_to_users for other in replaced)
 
 
 def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:

@@ -192,6 +192,7 @@ def build_view(
         owning_claim = find_owning_claim(claims)
         if owning_claim is not None:
             owning_claims[slot.name] = owning_claim
+        # The autoscaler sees the machine of a background claim as a free slot.
         visible = [claim for claim in claims if not source_of(claim).is_background]
         active_claims.extend((slot, claim) for claim in visible if claim.active)
         failed_boots.extend((slot, claim) for claim in visible if is_unacknowledged_boot_failure(claim))

@@ -20,6 +20,7 @@ from harness.faults.injector import KILL_FAULTS, Fault
 from harness.faults.plans import deduplicate_plans, generate_plans, record_baseline, run_plans
 from harness.scenarios.idle import IDLE_SCENARIOS
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
+from harness.scenarios.maintenance import MAINTENANCE_SCENARIOS
 from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
@@ -126,9 +127,11 @@ def test_fault_during_power_cut_gives_same_result_as_clean_run(scenario):
     assert run_three_plans(scenario, choose) == []
 
 
-@pytest.mark.parametrize("scenario", [*SLEEP_SCENARIOS, *MANUAL_POWER_ON_SCENARIOS, *TAKEOVER_SCENARIOS], ids=str)
+@pytest.mark.parametrize(
+    "scenario", [*SLEEP_SCENARIOS, *MANUAL_POWER_ON_SCENARIOS, *MAINTENANCE_SCENARIOS, *TAKEOVER_SCENARIOS], ids=str
+)
 @pytest.mark.matrix
-def test_fault_during_suspend_manual_power_on_or_takeover_gives_same_result_as_clean_run(scenario):
+def test_fault_during_suspend_power_on_maintenance_or_takeover_gives_same_result_as_clean_run(scenario):
     assert (
         run_three_plans(
             scenario,

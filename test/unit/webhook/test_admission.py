@@ -269,6 +269,14 @@ def test_pool_cannot_add_readiness_taint_that_slot_applies(make):
     assert admission(review(gated_pool, "UPDATE", gated_pool)).allowed
 
 
+@pytest.mark.requirement("MAINT-3")
+def test_pool_with_invalid_maintenance_time_zone_is_rejected_unless_it_was_stored(make):
+    admission, pool = GroupValidator(lambda ns, n: []), make.group(maintenance={"timezone": "Berlin"})
+    result = causes(admission(review(pool)))["spec.maintenance.timezone"]
+    assert '"Berlin" is not a known time zone: use "Europe/Berlin"' in result
+    assert admission(review(pool, "UPDATE", pool)).allowed
+
+
 def test_slot_with_different_group_labels_is_rejected(make):
     def slot_with(short):
         return make.slot(metadata={"labels": {"infra.homecluster.dev/group": "pool", "group": short}})

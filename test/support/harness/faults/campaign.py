@@ -38,6 +38,7 @@ from harness.faults.plans import (
 )
 from harness.scenarios.idle import IDLE_SCENARIOS
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
+from harness.scenarios.maintenance import MAINTENANCE_SCENARIOS
 from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
@@ -61,6 +62,7 @@ ALL_SCENARIOS = (
     *RECLAIM_SCENARIOS,
     *MANUAL_POWER_ON_SCENARIOS,
     *UPS_SCENARIOS,
+    *MAINTENANCE_SCENARIOS,
     *TAKEOVER_SCENARIOS,
     *CAPI_SCENARIOS,
 )

@@ -1,0 +1,389 @@
+"""Maintenance wake boots machines that have been off for too long. See docs/design/maintenance-wake.md.
+
+Runs on virtual time, starting at 09:00 UTC.
+"""
+
+from contextlib import nullcontext
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE, START
+from virtual.operator import pause_watch_events
+from virtual.queries import job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.commands import claim as cli_claim
+from homelab_autoscaler.maintenance.record import MaintenanceRecord
+from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
+from homelab_autoscaler.provider.state.pool import NodeRef
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+FAST = {"boot_seconds": 3, "stop_seconds": 1}
+
+
+def enable(cluster, **fields):
+    cluster.apply_group(maintenance={"afterOff": "14d", "duration": "1m", **fields})
+
+
+def add_overdue(cluster, name="m", *, days=15, **machine):
+    """Add a machine that has been off for `days`. Call `enable` first, or the operator removes the record."""
+    cluster.add_machine(name, **{**FAST, **machine})
+    store(cluster, MaintenanceRecord(START - timedelta(days=days)), name)
+
+
+def store(cluster, value, name="m"):
+    cluster.annotate(cluster.slot(name), {names.ANNOTATION_MAINTENANCE: value.serialize()})
+
+
+def record(cluster, name="m"):
+    return MaintenanceRecord.read(cluster.slot(name))
+
+
+def requesting(cluster):
+    return [(c.slot_name, c.spec.request.call, str(c.phase)) for c in cluster.claims() if c.wants_machine]
+
+
+def start_wake(cluster, phase="ready", *, duration="1m", **machine):
+    enable(cluster, duration=duration)
+    add_overdue(cluster, **machine)
+    cluster.until(f"the wake is {phase}", lambda: requesting(cluster) == [("m", Call.MAINTENANCE, phase)], within=200)
+    cluster.run(1)
+    return cluster.claims()[0]
+
+
+def wait_until_free(cluster):
+    cluster.until("no claim has a machine", lambda: not any(claim.holds_machine for claim in cluster.claims()), step=5)
+    cluster.run(2)
+
+
+def cordon(cluster, *, on=True):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": on}}))
+
+
+def restart(cluster, **options):
+    cluster.assembly = replace(cluster.assembly, **options)
+    cluster.restart()
+
+
+@pytest.fixture
+def cli(cluster, monkeypatch):
+    monkeypatch.setattr(cli_claim, "open_cluster", lambda *_: nullcontext(Cluster(cluster.client, cluster.clock)))
+    return cli_claim
+
+
+@pytest.mark.requirement("MAINT-1", "MAINT-5")
+def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(cluster):
+    enable(cluster, afterOff="3m")
+    cluster.add_machine(boot_seconds=90)
+    cluster.run(170)
+    assert cluster.claims() == []
+    cluster.until("ready", lambda: requesting(cluster) == [("m", Call.MAINTENANCE, "ready")], within=120)
+    cluster.run(55)
+    assert len(requesting(cluster)) == 1
+    wait_until_free(cluster)
+    assert (job_commands(cluster), cluster.slot().status.last_claim.reason) == (["on", "off"], "Expired")
+    assert cluster.clock.now() - record(cluster).off_since < timedelta(seconds=10)
+
+    mark = len(cluster.writes())
+    cluster.restart()
+    cluster.run(100)
+    assert cluster.claims() == []
+    assert [write for write in cluster.writes(mark) if names.GROUP in str(write)] == []
+
+
+@pytest.mark.requirement("MAINT-2")
+def test_pool_wakes_one_machine_at_a_time_longest_off_first_across_restarts(cluster):
+    enable(cluster, duration="10s")
+    for name, days in (("a", 15), ("b", 30), ("c", 13)):
+        add_overdue(cluster, name, days=days)
+    order = []
+    for _ in range(12):
+        cluster.run(20)
+        cluster.restart()
+        holding = [claim.slot_name for claim in cluster.claims() if claim.holds_machine]
+        assert len(holding) <= 1
+        order += [name for name in holding if name not in order]
+    assert order == ["b", "a"]
+
+
+@pytest.mark.requirement("MAINT-2")
+def test_stale_cache_does_not_wake_a_second_machine(cluster):
+    enable(cluster)
+    with pause_watch_events(cluster.operator, NodeClaim):
+        add_overdue(cluster, "a")
+        cluster.run(2)
+        add_overdue(cluster, "b", days=30)
+        cluster.run(30)
+        assert [claim.slot_name for claim in cluster.claims()] == ["a"]
+
+
+@pytest.mark.requirement("MAINT-1")
+@pytest.mark.parametrize("cause", ["claim", "power button"])
+@pytest.mark.matrix
+def test_any_time_in_the_cluster_postpones_the_wake(cluster, cause):
+    enable(cluster)
+    add_overdue(cluster, days=13)
+    if cause == "claim":
+        cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    else:
+        cluster.press_power_button()
+    cluster.until("it is recorded as off", lambda: record(cluster).off_since > START, within=400, step=5)
+    assert cluster.power() == "off"
+
+
+@pytest.mark.requirement("MAINT-3")
+def test_window_limits_the_start_but_not_the_duration(cluster):
+    enable(cluster, duration="2m", timezone="Asia/Tokyo", windows=[{"from": "18:02", "to": "18:03"}])
+    add_overdue(cluster)
+    cluster.run(110)
+    assert cluster.claims() == []
+    cluster.advance_to("09:04")
+    assert requesting(cluster) == [("m", Call.MAINTENANCE, "ready")]
+
+
+@pytest.mark.requirement("MAINT-3")
+def test_wake_that_waits_for_its_circuit_does_not_boot_after_the_window(cluster):
+    circuit = {"circuit": {"name": "rack"}}
+    cluster.add_machine("slow", boot_seconds=100, slot=circuit)
+    cluster.create_claim("slow")
+    cluster.run(5)
+    enable(cluster, windows=[{"from": "09:00", "to": "09:01"}])
+    add_overdue(cluster, slot=circuit)
+    cluster.advance_to("09:03")
+    assert (cluster.commands(), cluster.slot().status.last_claim.reason) == ([], "Expired")
+    assert record(cluster).failures == 0
+
+
+@pytest.mark.requirement("MAINT-3")
+def test_invalid_window_is_reported_and_wakes_nothing(cluster):
+    enable(cluster, windows=[{"from": "9am", "to": "23:00"}])
+    add_overdue(cluster)
+    cluster.run(5)
+    message = cluster.condition(cluster.get(Group, "pool"), "InvalidMaintenance").message
+    assert message.startswith('spec.maintenance.windows[0].from: "9am" is not a time of day: use HH:MM')
+    assert cluster.claims() == []
+
+
+def _reclaim(cluster, on):
+    if on:
+        body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
+        cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+    else:
+        cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+
+
+def _schedule(cluster, *, is_open=True, kill_switch=False):
+    windows = [{"from": "09:00" if is_open else "22:00", "to": "23:00"}]
+    cluster.apply_schedule(schedule={"windows": windows}, mode="OnDemand", killSwitch=kill_switch)
+
+
+BLOCKERS = {
+    "freeze": lambda c, on: c.annotate(
+        c.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2100-01-01T00:00:00Z" if on else None}
+    ),
+    "reclaim": _reclaim,
+    "paused": lambda c, on: c.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"paused": on}})),
+    "maxSize": lambda c, on: c.apply_group(maxSize=0 if on else 1),
+    "window": lambda c, on: _schedule(c, is_open=not on),
+    "kill switch": lambda c, on: _schedule(c, kill_switch=on),
+}
+
+
+@pytest.mark.requirement("MAINT-4")
+@pytest.mark.parametrize("blocker", BLOCKERS)
+@pytest.mark.matrix(short=2)
+def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
+    enable(cluster)
+    add_overdue(cluster)
+    BLOCKERS[blocker](cluster, on=True)
+    cluster.run(20)
+    assert (cluster.claims(), record(cluster).wake_at) == ([], None)
+    BLOCKERS[blocker](cluster, on=False)
+    cluster.until("it is on", lambda: cluster.power() == "up", within=1000 if blocker == "reclaim" else 20, step=5)
+
+
+@pytest.mark.requirement("MAINT-4")
+@pytest.mark.parametrize("phase", ["booting", "ready"])
+@pytest.mark.matrix
+def test_unclaim_is_not_undone(cluster, cli, phase):
+    start_wake(cluster, phase, boot_seconds=20)
+    cli.unclaim(["m"])
+    wait_until_free(cluster)
+    cluster.restart()
+    cluster.run(320)
+    assert (job_commands(cluster), cluster.claims(), record(cluster).failures) == (["on", "off"], [], 0)
+
+
+@pytest.mark.requirement("MAINT-4")
+def test_shed_wake_is_repeated_and_is_no_failure(cluster):
+    claim = start_wake(cluster)
+    cluster.delete_claim(claim, "UpsShed")
+    cluster.until("a second wake", lambda: job_commands(cluster) == ["on", "off", "on"], within=200, step=5)
+    assert (record(cluster).failures, record(cluster).off_since) == (0, START - timedelta(days=15))
+
+
+@pytest.mark.requirement("MAINT-6")
+@pytest.mark.parametrize("reboot_seconds", [20, pytest.param(1000, marks=pytest.mark.exhaustive)])
+def test_cordon_extends_the_wake_across_a_reboot(cluster, reboot_seconds):
+    claim = start_wake(cluster, duration="10s")
+    with pause_watch_events(cluster.operator, CoreNode):
+        cordon(cluster)
+        cluster.run(15)
+    cluster.set_behaviour("m", boot_seconds=reboot_seconds)
+    cluster.press_power_button()
+    cluster.until("it is down", lambda: cluster.power() == "off")
+    cluster.run(60)
+    cluster.press_power_button()
+    cluster.restart()
+    cluster.run(reboot_seconds + 30)
+    assert cluster.refetch(claim).wants_machine
+    assert job_commands(cluster) == ["on"]
+    cordon(cluster, on=False)
+    wait_until_free(cluster)
+    assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.requirement("MAINT-6")
+@pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
+@pytest.mark.matrix
+def test_cordon_extends_the_wake_for_at_most_a_day(cluster, node_objects):
+    cluster.apply_group(nodeObjects=node_objects)
+    claim = start_wake(cluster)
+    cordon(cluster)
+    expired_at = cluster.clock.now() - timedelta(hours=24, seconds=-30)
+    cluster.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"spec": {"expiresAt": format_time(expired_at)}}))
+    cluster.run(25)
+    assert cluster.refetch(claim).wants_machine
+    cluster.until("it is off", lambda: cluster.power() == "off", within=30)
+    wait_until_free(cluster)
+    if node_objects == "Keep":
+        assert "kubectl uncordon node-m" in cluster.condition(cluster.slot(), "MaintenanceBlocked").message
+        cordon(cluster, on=False)
+    store(cluster, MaintenanceRecord(START - timedelta(days=15)))
+    cluster.until("a second wake", lambda: requesting(cluster) == [("m", Call.MAINTENANCE, "ready")], within=60)
+    assert cluster.condition(cluster.slot(), "MaintenanceBlocked") is None
+
+
+REQUESTS = {
+    "command": (Call.MANUAL, lambda _, cli: cli.claim(["m"])),
+    "autoscaler": (Call.INCREASE_SIZE, lambda cluster, _: cluster.increase_size()),
+    "kubectl": (Call.MANUAL, lambda cluster, _: cluster.create_manual_claim("mine")),
+    "schedule": (Call.SCHEDULE, lambda c, _: c.apply_schedule(schedule={"windows": [{"from": "9:00", "to": "23:00"}]})),
+}
+
+
+@pytest.mark.requirement("MAINT-7")
+@pytest.mark.parametrize("phase", ["booting", "ready"])
+@pytest.mark.parametrize("source", REQUESTS)
+@pytest.mark.matrix(short=2)
+def test_request_takes_the_machine_over_without_a_power_command(cluster, cli, source, phase):
+    call, request = REQUESTS[source]
+    start_wake(cluster, phase, duration="1h", boot_seconds=20)
+    add_overdue(cluster, "next", slot={"paused": True})
+    request(cluster, cli)
+    cluster.until("handed over", lambda: requesting(cluster) == [("m", call, "ready")], within=90)
+    assert (job_commands(cluster), cluster.target_size(), record(cluster).failures) == (["on"], 1, 0)
+    is_protected = names.ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations
+    assert is_protected is (source != "autoscaler")
+    cluster.client.patch(Node, "next", NAMESPACE, MergePatch({"spec": {"paused": False}}))
+    cluster.until("the next machine is woken", lambda: cluster.power("next") == "up", within=30)
+
+
+@pytest.mark.requirement("MAINT-8")
+def test_autoscaler_sees_a_free_slot_and_cannot_remove_the_node(cluster):
+    claim = start_wake(cluster)
+    pool, scaler = cluster.provider()
+    view, node = pool.view("pool"), NodeRef("node-m", cluster.node().spec.provider_id)
+    assert (view.target, view.instances, view.max_size, pool.group_of(node)) == (0, [], 1, None)
+    assert cluster.get(Group, "pool").status.target == 0
+    with pytest.raises(Exception, match="requested by a maintenance wake"):
+        scaler.delete("pool", [node])
+    assert cluster.refetch(claim).wants_machine
+
+
+@pytest.mark.requirement("MAINT-8")
+@pytest.mark.parametrize(("is_connected", "has_pod"), [(True, True), (True, False), (False, True)])
+@pytest.mark.matrix
+def test_machine_with_pods_is_left_to_a_connected_autoscaler(cluster, is_connected, has_pod):
+    calls = AutoscalerCallTracker(cluster.clock)
+    restart(cluster, autoscaler_calls=calls)
+    if is_connected:
+        calls.record_call()
+    start_wake(cluster, duration="10s")
+    if has_pod:
+        cluster.create_pod("web")
+    cluster.run(60)
+    if is_connected and has_pod:
+        assert requesting(cluster) == [("m", Call.INCREASE_SIZE, "ready")]
+        assert "web" in [pod.name for pod in cluster.pods()]
+    else:
+        assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.requirement("MAINT-9")
+def test_failed_boot_is_reported_until_a_boot_succeeds_and_delays_only_its_own_retry(cluster):
+    enable(cluster, duration="10s")
+    add_overdue(cluster, days=30, never_boots=True)
+    add_overdue(cluster, "other")
+    cluster.until("the other machine is woken", lambda: cluster.power("other") == "up", step=10)
+    wait_until_free(cluster)
+    assert cluster.provider()[0].view("pool").instances == []
+    for claim in cluster.claims():
+        cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+    cluster.restart()
+    cluster.run(30)
+    assert cluster.claims() == []
+    assert "ReadinessGateTimeout, attempt 1" in cluster.condition(cluster.slot(), "MaintenanceBootFailed").message
+    assert cluster.reasons("m").count("MaintenanceBootFailed") == 1
+    assert record(cluster).off_since == START - timedelta(days=30)
+
+    cluster.make_bootable("m")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.run(2)
+    assert cluster.refetch(claim).status.attempt == 1
+    assert cluster.condition(cluster.slot(), "MaintenanceBootFailed") is None
+
+
+@pytest.mark.requirement("MAINT-9")
+@pytest.mark.parametrize(("failures", "hours"), [(1, 12), (3, 48), (999, 336)])
+def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):
+    enable(cluster)
+    cluster.add_machine(**FAST)
+    missed_at = cluster.clock.now() - timedelta(hours=hours, seconds=-20)
+    store(cluster, MaintenanceRecord(START - timedelta(days=99), missed_at=missed_at, failures=failures))
+    cluster.run(15)
+    assert cluster.claims() == []
+    cluster.run(6)
+    assert len(cluster.claims()) == 1
+
+
+@pytest.mark.requirement("MAINT-10")
+def test_dry_run_reports_only_the_first_wake_and_creates_no_claim(cluster):
+    restart(cluster, dry_run=True)
+    enable(cluster)
+    add_overdue(cluster, "a")
+    add_overdue(cluster, "b", days=30)
+    cluster.run(5)
+    message = cluster.condition(cluster.slot("b"), "Waiting").message
+    assert "for a maintenance wake, then power on machine b" in message
+    assert (cluster.condition(cluster.slot("a"), "Waiting"), cluster.claims()) == (None, [])
+
+
+@pytest.mark.requirement("MAINT-1")
+@pytest.mark.parametrize("value", ["[]", "{", '{"offSince":"2900-01-01T00:00:00Z","failures":-1,"failure":[]}'])
+def test_invalid_record_is_replaced_and_is_removed_with_the_setting(cluster, value):
+    enable(cluster)
+    cluster.add_machine(**FAST)
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_MAINTENANCE: value})
+    cluster.run(2)
+    assert (record(cluster), cluster.claims()) == (MaintenanceRecord(START + timedelta(seconds=1)), [])
+    cluster.apply_group(maintenance=None)
+    cluster.run(2)
+    assert names.ANNOTATION_MAINTENANCE not in cluster.slot().metadata.annotations
