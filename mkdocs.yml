@@ -99,6 +99,7 @@ nav:
           - guides/migrate-from-homelab-autoscaler.md
           - guides/image.md
           - guides/maintenance.md
+          - guides/maintenance-wake.md
           - guides/upgrade.md
           - guides/uninstall.md
   - Security:
@@ -136,6 +137,7 @@ nav:
       - design/reclaim.md
       - design/powered-on.md
       - design/ups.md
+      - design/maintenance-wake.md
       - design/power-drivers.md
       - design/remembered-nodes.md
       - design/node-protection.md

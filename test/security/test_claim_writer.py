@@ -69,7 +69,7 @@ def test_overrides_need_the_force_verb(writer, admin, stored, word):
 @pytest.mark.usefixtures("webhook_down")
 def test_source_of_a_claim_cannot_be_forged(writer, admin):
     for user in (writer, admin):
-        for call in ("Adopt", "Schedule", "ManualPowerOn"):
+        for call in ("Adopt", "Schedule", "ManualPowerOn", "Maintenance"):
             with pytest.raises(ForbiddenError, match=r"only the operator can set spec\.request\.call"):
                 create_claim(user.client, "forged", "no-slot", call)
     with pytest.raises(ForbiddenError, match=r"spec\.request\.call other than"):

@@ -91,11 +91,11 @@ def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(
     assert (job_commands(cluster), cluster.slot().status.last_claim.reason) == (["on", "off"], "Expired")
     assert cluster.clock.now() - record(cluster).off_since < timedelta(seconds=10)
 
-    mark = len(cluster.writes())
+    mark = cluster.writes()[-1].revision
     cluster.restart()
     cluster.run(100)
     assert cluster.claims() == []
-    assert [write for write in cluster.writes(mark) if names.GROUP in str(write)] == []
+    assert [write for write in cluster.writes(mark) if write.group == names.GROUP] == []
 
 
 @pytest.mark.requirement("MAINT-2")
