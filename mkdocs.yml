@@ -74,6 +74,7 @@ nav:
           - guides/power/shared-devices.md
       - Request machines:
           - guides/cluster-autoscaler.md
+          - guides/wake-on-demand.md
           - guides/choose-autoscaling.md
           - guides/schedules.md
           - guides/schedule-providers.md
@@ -136,6 +137,7 @@ nav:
       - design/schedule-rules.md
       - design/reclaim.md
       - design/powered-on.md
+      - design/wake-on-demand.md
       - design/ups.md
       - design/maintenance-wake.md
       - design/power-drivers.md

@@ -17,11 +17,11 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason, WakeOnDemandStatus
 from homelab_autoscaler.claim.create import SlotUnavailableError
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import WakeRecord, template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
-from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, counts_towards_size, min_size_request
+from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, min_size_request
 from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
 from homelab_autoscaler.lifecycle.events import DRY_RUN
@@ -248,7 +248,7 @@ def _keep_min_size(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Clai
     if claim is None or not claim.active or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
         return None
     others = [slot for slot in deps.slots.by_index(INDEX_GROUP, key_of(group)) if slot.name != snapshot.slot.name]
-    size = len({other.slot_name for other in pool_claims(others, deps.claims) if counts_towards_size(other)})
+    size = len({other.slot_name for other in pool_claims(others, deps.claims) if is_in_target(other)})
     return (
         None if size >= group.spec.min_size or deps.schedules.objection_to(snapshot, None) else min_size_request(group)
     )

@@ -20,7 +20,7 @@ from homelab_autoscaler.claim.attempts import creation_backoff
 from homelab_autoscaler.claim.availability import IGNORED_IN_TAKEOVER, ObstacleKind, can_take_over, find_obstacles
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at, slot_rank
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
 from homelab_autoscaler.demand.backoff import WakeRecord, current_record, list_templates, settled_at, templates_of
 from homelab_autoscaler.demand.choice import Choice, Machine, PendingPod, choose_machines
 from homelab_autoscaler.demand.cluster import key_of
@@ -122,11 +122,6 @@ def min_size_request(group: Group) -> ClaimRequest:
     )
 
 
-def counts_towards_size(claim: NodeClaim) -> bool:
-    """Return whether the claim's machine counts for `minSize` and `maxSize`."""
-    return claim.wants_machine and not source_of(claim).is_background
-
-
 class WakePlanner:
     """Plans for one view of the cluster at one time. It makes no API requests.
 
@@ -193,7 +188,7 @@ class WakePlanner:
         surplus = self._size(group) + sum(key_of(slot) in planned for slot in slots) - minimum
         if surplus < 0:
             others = (self._candidate(slot) for slot in slots if key_of(slot) not in planned)
-            free = [e for e in others if not e.obstacle and not (e.claim and counts_towards_size(e.claim))]
+            free = [e for e in others if not e.obstacle and not (e.claim and is_in_target(e.claim))]
             for entry in sorted(free, key=lambda entry: (self._cost(entry), entry.rank))[:-surplus]:
                 plan.wakes.append(
                     Wake(entry.slot, min_size_request(group).succeeding(self._view.claims_of(entry.slot)))
@@ -211,7 +206,7 @@ class WakePlanner:
         return obj.name if self._is_one_namespace else key_of(obj)
 
     def _size(self, group: Group) -> int:
-        return sum(any(map(counts_towards_size, self._view.claims_of(slot))) for slot in self._view.slots_of(group))
+        return sum(any(map(is_in_target, self._view.claims_of(slot))) for slot in self._view.slots_of(group))
 
     def _recheck(self, at: datetime | None) -> None:
         if at is not None and at > self._now:

@@ -27,6 +27,7 @@ from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
 from harness.scenarios.takeover import TAKEOVER_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
+from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
 from virtual.runner import VirtualRunner
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
@@ -114,6 +115,15 @@ def test_crash_during_power_driver_job_gives_same_result_as_clean_run(scenario, 
     runner = VirtualRunner()
     baseline = record_baseline(runner, scenario, times=1)
     assert failures(runner, scenario, baseline, candidate_plans(baseline, scenario, [fault]), concurrency=1) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scenario", WAKE_SCENARIOS, ids=str)
+def test_fault_during_wake_on_demand_gives_same_result_as_clean_run(scenario):
+    def choose(baseline):
+        return sample_two_crashes_and_one_error(generate_plans(baseline, Fault, status_writes=True))
+
+    assert run_three_plans(scenario, choose) == []
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ from harness.pool import PoolClient
 from harness.schedule_provider import PLURAL, REFERENCE, ThirdPartyProvider
 from harness.shipped_schedules import PROVIDER, create_provider
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT
+from virtual.pending_pods import create_pending_pod
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, PersistentVolumeClaim, Pod, Secret, VolumeAttachment
@@ -15,8 +16,9 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.fivespot.v1beta1 import MachinePhase, ScheduledMachine
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, TimeBasedSpotSchedule
-from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimPhase
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.claim.names import next_claim_name
+from homelab_autoscaler.demand.cluster import WORKLOAD_KINDS
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE, InstallNamespaces, all_namespaces_roles, pool_roles
 from homelab_autoscaler.lifecycle import events
@@ -189,6 +191,19 @@ def exercise_suspended_condition(installed, pool, node):
     pool.until("the Suspended condition is cleared", lambda: pool.node(node).condition("Suspended").status == "False")
 
 
+def exercise_wake_on_demand(installed, pool):
+    """Start the workload watches without streaming lists, and let a pod that fits nowhere get its event."""
+    for kind in WORKLOAD_KINDS:
+        resource = f"{kind.resource.group}/{kind.resource.plural}"
+        installed.add_fault(Fault(kind="error", code=422, verb="watch", resource=resource, user=MANAGER_USER, count=1))
+    installed.client.patch(Group, "pool", POOLS_NAMESPACE, MergePatch({"spec": {"wakeOnDemand": {}}}))
+    create_pending_pod(installed.client, "huge", "default", cpu="64")
+    pool.until(
+        "the pod's event",
+        lambda: any(e.reason == "NoMachineToWake" for e in installed.client.list(CoreEvent, "default").items),
+    )
+
+
 def denial_messages(pool):
     return [
         entry.message for claim in pool.claims() for entry in claim.status.conditions if entry.type == "RequestDenied"
@@ -245,6 +260,7 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
         inspected.client_for("owner").create_json(NodeReclaim, reclaim, POOLS_NAMESPACE)
         inspected.client.delete(Node, machine, POOLS_NAMESPACE)
         pool.until("the reclaim ended with its slot", lambda: is_missing(inspected.client, NodeReclaim, machine))
+        exercise_wake_on_demand(inspected, pool)
     # Reject a streaming list, as older servers do. This is the only way to exercise `list` on Nodes.
     inspected.add_fault(Fault(kind="error", code=422, verb="watch", resource="/nodes", user=MANAGER_USER, count=1))
     # With a new CA and a new host name, both certificates are reissued and overwrite the old ones.

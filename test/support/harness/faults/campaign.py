@@ -45,6 +45,7 @@ from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
 from harness.scenarios.takeover import TAKEOVER_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
+from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -63,6 +64,7 @@ ALL_SCENARIOS = (
     *MANUAL_POWER_ON_SCENARIOS,
     *UPS_SCENARIOS,
     *MAINTENANCE_SCENARIOS,
+    *WAKE_SCENARIOS,
     *TAKEOVER_SCENARIOS,
     *CAPI_SCENARIOS,
 )

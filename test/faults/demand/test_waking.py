@@ -1,0 +1,259 @@
+"""Pending pods wake machines, and pods that waste boots back off."""
+
+import itertools
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.dry_run import predict
+from virtual.operator import pause_watch_events
+from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
+
+from homelab_api import names
+from homelab_api.core import Pod
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim, Reason
+from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.runtime import ForbiddenError
+from kube_sandbox.kubelet.runtime import EXIT_CODE, RUN_SECONDS
+
+ON_B = {"kubernetes.io/hostname": "node-b"}
+
+
+def add_pool(cluster, machines="m", pods="All", group="pool", **spec):
+    """Add one machine for each letter. Earlier letters are cheaper."""
+    cluster.apply_group(group, wakeOnDemand={"pods": pods, "idleTimeout": "2m"}, **spec)
+    for name in machines:
+        pricing = {"hourlyRate": str(ord(name)), "podRate": "0"}
+        cluster.add_machine(name, group=group, slot={"nodeCapacity": CAPACITY, "pricing": pricing}, boot_seconds=20)
+    cluster.run(2)
+
+
+def add_pod(cluster, name="p", *namespace, **spec):
+    create_pending_pod(cluster.client, name, *namespace, **spec)
+
+
+def requested(cluster):
+    return sorted(claim.slot_name for claim in cluster.claims() if claim.wants_machine)
+
+
+def pod_events(cluster, name="p"):
+    return [(e.reason, e.message) for e in cluster.reported if (e.kind, e.name) == (PodSummary.__name__, name)]
+
+
+def pod_phase(cluster, name="p", namespace=NAMESPACE):
+    return cluster.get(Pod, name, namespace).status.phase
+
+
+def delete_pod(cluster, name="p"):
+    cluster.client.delete(Pod, name, NAMESPACE, grace_period=0)
+
+
+def wait_until_off(cluster):
+    cluster.until("off", lambda: not any(claim.active for claim in cluster.claims()), step=10)
+    cluster.run(5)
+
+
+def backoffs(cluster):
+    return WakeRecord.read(cluster.slot()).active(cluster.time.now())
+
+
+def test_pod_wakes_cheapest_machine_of_all_pools_once(cluster):
+    add_pool(cluster, "b")
+    add_pool(cluster, "a", group="other")
+    add_pod(cluster)
+    cluster.run(1.5)
+    assert [claim.spec.requested_by for claim in cluster.claims()] == ["pod lab/p"]
+    assert [job.suspended for job in cluster.jobs()] == [False]
+    cluster.restart()
+    cluster.run(100)
+    assert (cluster.commands("a"), cluster.commands("b"), pod_phase(cluster)) == (["on"], [], "Running")
+    assert pod_events(cluster) == [("WakingMachine", "waking machine a for this pod")]
+
+
+def test_booting_machine_is_filled_before_another_is_woken_up_to_max_size(cluster):
+    add_pool(cluster, "abc", maxSize=2)
+    for number, expected in enumerate([["a"], ["a"], ["a", "b"], ["a", "b"], ["a", "b"]]):
+        add_pod(cluster, f"p{number}", cpu="2")
+        cluster.run(3)
+        assert requested(cluster) == expected
+    assert "maxSize" in pod_events(cluster, "p4")[0][1]
+
+
+def test_pod_that_fits_nowhere_gets_one_event_across_restarts(cluster):
+    add_pool(cluster)
+    add_pod(cluster, cpu="64")
+    cluster.run(5)
+    cluster.restart()
+    cluster.run(400)
+    ((reason, message),) = pod_events(cluster)
+    assert (reason, "cpu" in message, cluster.claims()) == ("NoMachineToWake", True, [])
+    assert cluster.get(Group, "pool").status.wake_on_demand.unserved_pods == 1
+
+
+def test_pods_outside_the_trigger_wake_nothing(cluster):
+    cluster.assembly = replace(cluster.assembly, wake_trigger=Trigger((NAMESPACE,)))
+    cluster.restart()
+    add_pool(cluster)
+    cluster.create_namespace("other")
+    add_pod(cluster, "foreign", "other")
+    add_pod(cluster, "gated", schedulingGates=[{"name": "example.org/wait"}])
+    add_pod(cluster, "unmarked", schedulerName="none")
+    add_pod(cluster, "own", metadata={"labels": {names.LABEL_JOB_TYPE: names.JOB_TYPE_STARTUP}})
+    cluster.run(10)
+    assert cluster.claims() == []
+    add_pod(cluster)
+    cluster.run(3)
+    assert requested(cluster) == ["m"]
+
+
+def test_pinned_pool_wakes_only_for_pod_tied_to_a_machine(cluster):
+    add_pool(cluster, "ab", pods="Pinned", minSize=1)
+    add_pod(cluster)
+    cluster.run(5)
+    assert (cluster.claims(), pod_events(cluster)) == ([], [])
+    add_pod(cluster, "tied", nodeSelector=ON_B)
+    cluster.run(3)
+    assert requested(cluster) == ["b"]
+
+
+def test_min_size_is_restored_after_a_reclaim(cluster):
+    add_pool(cluster, "ab", minSize=1)
+    cluster.run(60)
+    assert requested(cluster) == ["a"]
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "a"}, "spec": {"slotRef": {"name": "a"}}}, NAMESPACE)
+    cluster.run(5)
+    assert requested(cluster) == ["b"]
+
+
+def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluster):
+    add_pool(cluster)
+    cluster.apply_schedule(mode="OnDemand")
+    until = format_time(cluster.time.now() + timedelta(minutes=2))
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: f'{{"until":"{until}","reason":"private"}}'})
+    add_pod(cluster)
+    cluster.advance_to("09:04")
+    assert cluster.claims() == []
+    assert pod_events(cluster) == [("NoMachineToWake", "no machine can be woken for this pod: m is in a frozen pool")]
+    cluster.run(65)
+    assert requested(cluster) == ["m"]
+
+
+def test_failed_boot_moves_on_to_another_machine(cluster):
+    add_pool(cluster, "ab")
+    cluster.set_power_script("on", "a", commands_sent=0, code=1)
+    add_pod(cluster)
+    cluster.until("running", lambda: pod_phase(cluster) == "Running", within=120, step=5)
+    assert requested(cluster) == ["b"]
+
+
+def test_claim_is_cancelled_if_pod_disappears_before_the_startup(cluster):
+    add_pool(cluster, "ab", bootSpacing="5m")
+    add_pod(cluster, "first", cpu="4")
+    cluster.run(5)
+    add_pod(cluster, nodeSelector=ON_B)
+    cluster.run(5)
+    assert requested(cluster) == ["a", "b"]
+    delete_pod(cluster)
+    cluster.run(400)
+    assert (requested(cluster), cluster.commands("b")) == (["a"], [])
+
+
+def test_draining_machine_is_taken_over_without_power_cycle(cluster):
+    add_pool(cluster, "ab")
+    claim = cluster.claim_and_wait_until_ready("b")
+    cluster.create_pod("blocker", "node-b")
+    cluster.create_pdb("budget", {"app": "blocker"})
+    cluster.apply_group(wakeOnDemand=None)
+    cluster.delete_claim(claim, Reason.IDLE)
+    cluster.run(5)
+    add_pod(cluster)
+    cluster.run(1)
+    cluster.apply_group(wakeOnDemand={})
+    cluster.run(30)
+    assert (cluster.commands("a"), cluster.commands("b"), pod_phase(cluster)) == ([], ["on"], "Running")
+
+
+def test_stale_claim_cache_does_not_wake_a_second_machine(cluster):
+    add_pool(cluster, "ab")
+    with pause_watch_events(cluster.operator, NodeClaim):
+        add_pod(cluster)
+        cluster.run(10)
+    assert requested(cluster) == ["a"]
+
+
+def test_dry_run_predicts_the_claim(cluster):
+    add_pool(cluster)
+    cluster.kill_operator()
+    add_pod(cluster)
+    cluster.run(2)
+    cluster.assembly = replace(cluster.assembly, dry_run=True)
+    assert "for a pending pod, then" in predict(cluster)[0].text
+    cluster.start()
+    cluster.run(5)
+    assert (cluster.claims(), [reason for reason, _ in pod_events(cluster)]) == ([], ["DryRun"])
+
+
+def test_denied_watch_is_reported_and_wakes_nothing_until_it_works(cluster):
+    assert cluster.operator.cache.watches == []
+    add_pool(cluster)
+    cluster.operator.cache.watches[-1].fail(ForbiddenError("denied", status=403))
+    add_pod(cluster)
+    cluster.run(5)
+    conditions = {entry.type: entry.reason for entry in cluster.get(Group, "pool").status.conditions}
+    assert (conditions["WakeOnDemandReady"], cluster.claims()) == ("WatchDenied", [])
+    cluster.run(15)
+    assert requested(cluster) == ["m"]
+    assert cluster.condition(cluster.get(Group, "pool"), "WakeOnDemandReady")
+
+
+def test_wrong_guess_backs_off_exponentially_across_restarts_and_pod_names(cluster):
+    add_pool(cluster)
+    delays = []
+    for boots, name in enumerate(("run-1", "run-2"), 1):
+        add_pod(cluster, name, affinity=NEVER_SCHEDULED)
+        cluster.until("woken", lambda: requested(cluster), step=60)
+        cluster.until("released", lambda: backoffs(cluster), step=5)
+        (backoff,) = backoffs(cluster).values()
+        delays.append(round((backoff.until - cluster.time.now()) / timedelta(minutes=1)))
+        wait_until_off(cluster)
+        delete_pod(cluster, name)
+        cluster.restart()
+        assert cluster.commands() == ["on", "off"] * boots
+    assert delays == [30, 60]
+    add_pod(cluster, "same", affinity=NEVER_SCHEDULED)
+    cluster.run(5)
+    assert "backoff" in pod_events(cluster, "same")[0][1]
+    add_pod(cluster, "different")
+    cluster.run(3)
+    assert requested(cluster) == ["m"]
+
+
+@pytest.mark.parametrize(("exit_code", "is_backed_off"), [("1", True), ("0", False)])
+def test_only_a_pod_that_fails_starts_a_backoff(cluster, exit_code, is_backed_off):
+    add_pool(cluster)
+    add_pod(cluster, restartPolicy="Never", metadata={"annotations": {RUN_SECONDS: "5", EXIT_CODE: exit_code}})
+    cluster.until("running", lambda: pod_phase(cluster) == "Running")
+    wait_until_off(cluster)
+    assert bool(backoffs(cluster)) == is_backed_off
+
+
+def test_changing_templates_back_off_their_namespace_and_no_other(cluster):
+    add_pool(cluster)
+    for number in itertools.count():
+        add_pod(cluster, image=f"app:{number}")
+        cluster.run(5)
+        is_woken = bool(requested(cluster))
+        delete_pod(cluster)
+        if not is_woken:
+            break
+        assert number < 3
+        wait_until_off(cluster)
+    assert cluster.commands() == ["on", "off"] * 3
+    cluster.create_namespace("other")
+    add_pod(cluster, "p", "other")
+    cluster.run(3)
+    assert requested(cluster) == ["m"]
