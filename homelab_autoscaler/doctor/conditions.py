@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.doctor.state import DoctorState
 
 _CHECK_BY_CONDITION: Final[dict[str, DoctorCheck]] = {
+    GroupCondition.WAKE_ON_DEMAND_READY: DoctorCheck.WAKE_ON_DEMAND,
     GroupCondition.POWER_CUT: DoctorCheck.UPS,
     GroupCondition.UPS_UNREACHABLE: DoctorCheck.UPS,
     GroupCondition.UPS_BLOCKED: DoctorCheck.UPS,

@@ -28,8 +28,8 @@ def outcomes(findings, check):
     return [(entry.status, entry.subject) for entry in findings if entry.check == check]
 
 
-def with_condition(kind):
-    entry = {"type": kind, "status": "True", "reason": "R", "message": "the cause"}
+def with_condition(kind, status="True"):
+    entry = {"type": kind, "status": status, "reason": "R", "message": "the cause"}
     return {"conditions": [entry | {"lastTransitionTime": "2027-03-01T12:00:00Z"}]}
 
 
@@ -44,6 +44,11 @@ def with_condition(kind):
 )
 def test_wake_on_demand_warns_about_a_machine_of_unknown_size(spec, slot_spec, expected):
     assert outcomes(diagnose({"wakeOnDemand": {}, **spec}, slot_spec=slot_spec), "WakeOnDemand") == [expected]
+
+
+def test_wake_on_demand_fails_if_the_operator_cannot_watch_pods():
+    findings = diagnose({"wakeOnDemand": {}}, with_condition("WakeOnDemandReady", "False"), {"nodeCapacity": CAPACITY})
+    assert outcomes(findings, "WakeOnDemand") == [("FAIL", "pool/rack")]
 
 
 @pytest.mark.parametrize(
