@@ -10,12 +10,12 @@ import hashlib
 import sys
 from datetime import datetime  # noqa: TC003 - for pydantic
 from functools import lru_cache
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self, final
 
 from homelab_api import names
 from homelab_api.core.pod import pvc_names
 from homelab_api.core.scheduling import DaemonSetManifest, PodManifest, SchedulingSpec, SchedulingStatus
-from homelab_api.meta import KubeObject, ObjectMeta, ResourceInfo, abbreviate
+from homelab_api.meta import KubeObject, ObjectMeta, OwnerReference, ResourceInfo, abbreviate
 from homelab_api.partial import from_stored_json
 from homelab_autoscaler.demand.needs import Needs, read_needs
 from homelab_autoscaler.runtime.client.decoding import trim_to_model
@@ -32,6 +32,8 @@ _USED_ANNOTATIONS: Final = (
 )
 _MAX_TEXT_LENGTH: Final = 512
 _END_PHASES: Final = frozenset({"Succeeded", "Failed"})
+_NO_FIELDS: Final[set[str]] = set()
+"""A shared `model_fields_set`. A separate one for each model would take 1 KiB of each summary."""
 
 
 class PodState(NamedTuple):
@@ -79,6 +81,7 @@ class _Summary(KubeObject):
     needs: Needs = Needs()
 
 
+@final
 class PodSummary(_Summary):
     """A Pod. Its metadata has all labels, but only the controlling owner and the annotations that the operator uses."""
 
@@ -115,6 +118,7 @@ class PodSummary(_Summary):
         return owner.kind if owner else ""
 
 
+@final
 class DaemonSetSummary(_Summary):
     """A DaemonSet. `needs` describes each of its pods."""
 
@@ -160,16 +164,13 @@ def _shared(needs: Needs) -> Needs:
 
 def _used_metadata(metadata: ObjectMeta) -> ObjectMeta:
     owner, annotations = metadata.controller_owner(), metadata.annotations
-    return metadata.model_copy(
-        update={
-            "annotations": {
-                key: annotations[key][:_MAX_TEXT_LENGTH] for key in _USED_ANNOTATIONS if key in annotations
-            },
-            "owner_references": [owner] if owner else [],
-            "finalizers": [],
-            "unreadable_field": None,  # `needs.problem` has it. The operator must not record events for every pod.
-        }
-    )
+    used = {
+        "annotations": {key: annotations[key][:_MAX_TEXT_LENGTH] for key in _USED_ANNOTATIONS if key in annotations},
+        "owner_references": [OwnerReference.model_construct(_NO_FIELDS, **vars(owner))] if owner else [],
+        "finalizers": [],
+        "unreadable_field": None,  # `needs.problem` has it. The operator must not record events for every pod.
+    }
+    return ObjectMeta.model_construct(_NO_FIELDS, **(vars(metadata) | used))
 
 
 def _state_of(pod: PodManifest) -> PodState:
