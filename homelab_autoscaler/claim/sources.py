@@ -124,6 +124,7 @@ WAKE_ON_DEMAND: Final = ClaimSource(
     protects_from_scale_down=True,
     kept_by_provider=True,
     released_when_idle=True,
+    restored_after_power_cycle_test=True,
     manager_only=True,
 )
 MAINTENANCE: Final = ClaimSource(

@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _REQUEST: Final = Request("", "all-pools")
+_UNKNOWN_PODS: Final = "the pods on its node"
+_MAX_REQUESTER_LENGTH: Final = 256
 _SYNC_SECONDS: Final = 60.0
 """How long the pod cache may be unavailable, as after a restart, before the idle timers are reset."""
 
@@ -148,21 +150,23 @@ def find_successor(deps: ControllerDependencies, snapshot: SlotSnapshot, /, *, u
     if snapshot.gate_blocker(node) or is_force_requested(snapshot) or deps.schedules.objection_to(snapshot, None):
         return None
     is_owners = power_on.current_record(snapshot, deps.settings).state is PowerOnState.BY_OWNER
-    if is_owners or not _may_be_needed(deps, snapshot, uncached=uncached):
-        return None
-    return ClaimRequest(WAKE_ON_DEMAND, group.spec.max_node_provision_time)
+    requester = "" if is_owners else _find_requester(deps, snapshot, uncached=uncached)
+    return (
+        ClaimRequest(WAKE_ON_DEMAND, group.spec.max_node_provision_time, requested_by=requester) if requester else None
+    )
 
 
-def _may_be_needed(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool) -> bool:
-    """Return whether a pod needs the machine. If the pods cannot be judged, every pod does."""
+def _find_requester(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool) -> str:
+    """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
     view = deps.workloads.view()
     if view is None:
-        return not deps.evictor.is_empty(snapshot.node_name)
+        return "" if deps.evictor.is_empty(snapshot.node_name) else _UNKNOWN_PODS
     try:
         usage = Usage(_with_current_pods(deps, view, snapshot.node_name) if uncached else view, snapshot.now)
     except IncompleteListError:
-        return True
-    return bool(usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot)))
+        return _UNKNOWN_PODS
+    needy = usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot))
+    return f"pod {needy[0].pod.key}"[:_MAX_REQUESTER_LENGTH] if needy else ""
 
 
 def _with_current_pods(deps: ControllerDependencies, view: ClusterView, node_name: str) -> ClusterView:

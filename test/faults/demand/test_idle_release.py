@@ -184,7 +184,8 @@ def test_pod_that_arrives_just_before_the_drain_keeps_the_machine(cluster, monke
     cluster.run(TIMEOUT)
     assert hook.triggered
     assert (list(workloads(cluster)), cluster.commands()) == (["task"], ["on"])
-    assert [entry.predecessor_uid for entry in cluster.claims() if entry.wants_machine] == [claim.uid]
+    (successor,) = (entry for entry in cluster.claims() if entry.wants_machine)
+    assert (successor.predecessor_uid, successor.spec.requested_by) == (claim.uid, "pod lab/task")
     assert not cluster.node().spec.unschedulable
 
 
