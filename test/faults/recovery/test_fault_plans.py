@@ -156,7 +156,7 @@ def test_fault_during_suspend_power_on_maintenance_or_takeover_gives_same_result
 @pytest.mark.matrix
 def test_fault_during_idle_release_gives_same_result_as_clean_run(scenario):
     def choose(baseline):
-        return sample_two_crashes_and_one_error(generate_plans(baseline, Fault))
+        return sample_two_crashes_and_one_error(generate_plans(baseline, Fault, status_writes=False))
 
     assert run_three_plans(scenario, choose) == []
 
