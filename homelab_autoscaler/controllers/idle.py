@@ -160,7 +160,9 @@ def _find_requester(deps: ControllerDependencies, snapshot: SlotSnapshot, *, unc
     """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
     view = deps.workloads.view()
     if view is None:
-        return "" if deps.evictor.is_empty(snapshot.node_name) else _UNKNOWN_PODS
+        # Just after a restart, only the uncached checks object. The drain then waits for the cache, and is not aborted.
+        is_syncing = not uncached and deps.workloads.find_failure() is None
+        return "" if is_syncing or deps.evictor.is_empty(snapshot.node_name) else _UNKNOWN_PODS
     try:
         usage = Usage(_with_current_pods(deps, view, snapshot.node_name) if uncached else view, snapshot.now)
     except IncompleteListError:
