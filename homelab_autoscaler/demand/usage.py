@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import ClaimPhase, Node
-from homelab_autoscaler.claim.sources import MAINTENANCE, source_of
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.demand.fit import why_uncertain
 from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.demand.rooms import current_rooms
@@ -47,7 +47,7 @@ def is_workload(pod: PodSummary) -> bool:
 
 def is_lasting(claim: NodeClaim, now: datetime) -> bool:
     """Return whether the claim is ready and is not about to end by itself."""
-    ends_soon = source_of(claim) is MAINTENANCE or (claim.spec.expires_at or _NEVER) < now + _MIN_STAY
+    ends_soon = source_of(claim).is_background or (claim.spec.expires_at or _NEVER) < now + _MIN_STAY
     return claim.wants_machine and claim.phase is ClaimPhase.READY and not ends_soon
 
 

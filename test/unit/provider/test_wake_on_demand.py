@@ -11,8 +11,6 @@ from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.service import CloudProviderService
 from homelab_autoscaler.provider.state.pool import NodeRef
 
-OWN_SOURCES = [Call.WAKE_ON_DEMAND, Call.MAINTENANCE]
-
 
 def error_code(call, *arguments):
     with pytest.raises(CallError) as caught:
@@ -50,18 +48,18 @@ def test_gpu_types_include_only_offered_pools(env, pods, offered):
     assert list(service.GetAvailableGPUTypes(pb.GetAvailableGPUTypesRequest(), Mock()).gpuTypes) == offered
 
 
-@pytest.mark.parametrize("call", OWN_SOURCES)
+@pytest.mark.parametrize(("call", "target"), [(Call.WAKE_ON_DEMAND, 1), (Call.MAINTENANCE, 0)])
 @pytest.mark.requirement("IDLE-16")
-def test_autoscaler_cannot_cancel_a_boot_that_the_operator_requested(env, call):
+def test_autoscaler_cannot_cancel_a_boot_that_the_operator_requested(env, call, target):
     env.group(wakeOnDemand={"pods": "Pinned"})
     claim = env.claim(env.slots(2)[0], call=call)
-    assert env.target() == len(env.instances()) == 1
+    assert env.target() == len(env.instances()) == target
     assert error_code(env.scaler.decrease, "lab", -1) is ErrorCode.FAILED_PRECONDITION
     assert env.scaler.delete("lab", [env.fake_node(claim_provider_id(claim), "unregistered")]) == []
     assert env.requested_slots() == ["lab-0"]
 
 
-@pytest.mark.parametrize("call", OWN_SOURCES)
+@pytest.mark.parametrize("call", [Call.WAKE_ON_DEMAND, Call.MAINTENANCE])
 @pytest.mark.requirement("IDLE-16")
 def test_deleting_a_node_that_the_operator_woke_is_an_error(env, call):
     env.group(wakeOnDemand={"pods": "Pinned"})

@@ -104,6 +104,8 @@ def _actions(entry: ObjectChange, state: ReplayState) -> Iterator[tuple[str, str
 
 
 def _changes_input(entry: ObjectChange) -> bool:
+    if entry.kind == "pod" and entry.created:  # A workload can need the machine. The pods of power Jobs cannot.
+        return names.LABEL_JOB_TYPE not in ((entry.after or {})["metadata"].get("labels") or {})
     if entry.kind != "node":
         return entry.kind in _INPUT_KINDS
     # Kubernetes adds a taint after each cordon. That must not end the comparison.
