@@ -11,6 +11,7 @@ import pytest
 from virtual.cluster import NAMESPACE, START
 from virtual.operator import pause_watch_events
 from virtual.queries import job_commands
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -99,6 +100,7 @@ def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(
 
 
 @pytest.mark.requirement("MAINT-2")
+@pytest.mark.slow
 def test_pool_wakes_one_machine_at_a_time_longest_off_first_across_restarts(cluster):
     enable(cluster, duration="10s")
     for name, days in (("a", 15), ("b", 30), ("c", 13)):
@@ -212,6 +214,7 @@ def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
 @pytest.mark.requirement("MAINT-4")
 @pytest.mark.parametrize("phase", ["booting", "ready"])
 @pytest.mark.matrix
+@pytest.mark.slow
 def test_unclaim_is_not_undone(cluster, cli, phase):
     start_wake(cluster, phase, boot_seconds=20)
     cli.unclaim(["m"])
@@ -223,8 +226,13 @@ def test_unclaim_is_not_undone(cluster, cli, phase):
 
 @pytest.mark.requirement("MAINT-4")
 def test_shed_wake_is_repeated_and_is_no_failure(cluster):
-    claim = start_wake(cluster)
-    cluster.delete_claim(claim, "UpsShed")
+    cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})
+    start_wake(cluster)
+    cluster.ups.report(LOW_BATTERY)
+    wait_until_free(cluster)
+    cluster.run(20)
+    assert cluster.claims() == []
+    cluster.ups.report(MAINS)
     cluster.until("a second wake", lambda: job_commands(cluster) == ["on", "off", "on"], within=200, step=5)
     assert (record(cluster).failures, record(cluster).off_since) == (0, START - timedelta(days=15))
 
@@ -253,6 +261,7 @@ def test_cordon_extends_the_wake_across_a_reboot(cluster, reboot_seconds):
 @pytest.mark.requirement("MAINT-6")
 @pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
 @pytest.mark.matrix
+@pytest.mark.slow
 def test_cordon_extends_the_wake_for_at_most_a_day(cluster, node_objects):
     cluster.apply_group(nodeObjects=node_objects)
     claim = start_wake(cluster)
@@ -296,6 +305,16 @@ def test_request_takes_the_machine_over_without_a_power_command(cluster, cli, so
     cluster.until("the next machine is woken", lambda: cluster.power("next") == "up", within=30)
 
 
+@pytest.mark.requirement("MAINT-7")
+def test_wake_on_demand_keeps_a_machine_whose_pod_needs_it(cluster):
+    cluster.apply_group(wakeOnDemand={})
+    start_wake(cluster, duration="10s")
+    cluster.create_pod("web")
+    cluster.until("handed over", lambda: requesting(cluster) == [("m", Call.WAKE_ON_DEMAND, "ready")], within=70)
+    assert job_commands(cluster) == ["on"]
+    assert "web" in [pod.name for pod in cluster.pods()]
+
+
 @pytest.mark.requirement("MAINT-8")
 def test_autoscaler_sees_a_free_slot_and_cannot_remove_the_node(cluster):
     claim = start_wake(cluster)
@@ -328,6 +347,7 @@ def test_machine_with_pods_is_left_to_a_connected_autoscaler(cluster, is_connect
 
 
 @pytest.mark.requirement("MAINT-9")
+@pytest.mark.slow
 def test_failed_boot_is_reported_until_a_boot_succeeds_and_delays_only_its_own_retry(cluster):
     enable(cluster, duration="10s")
     add_overdue(cluster, days=30, never_boots=True)
