@@ -31,7 +31,7 @@ class _Counts(NamedTuple):
 
 
 class TargetSizeMatchesClaims(Monitor):
-    """The target size equals the number of claimed machines and never exceeds the number of slots."""
+    """The target size equals the number of machines claimed other than for maintenance, and never exceeds the slots."""
 
     guarantee = "S8"
 
@@ -40,7 +40,10 @@ class TargetSizeMatchesClaims(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if isinstance(entry, ObjectChange) and entry.kind in {"claim", "slot"}:
-            claimed = {claim["spec"]["slotRef"]["name"] for claim in state.all("claim") if requests_machine(claim)}
+            specs = (claim["spec"] for claim in state.all("claim") if requests_machine(claim))
+            claimed = {
+                spec["slotRef"]["name"] for spec in specs if spec.get("request", {}).get("call") != "Maintenance"
+            }
             slots = {slot["metadata"]["name"] for slot in state.all("slot")}
             self._counts.append(_Counts(entry.at, len(claimed & slots), len(slots)))
         if isinstance(entry, ObjectChange) and entry.kind == "group" and entry.after is not None:
