@@ -51,6 +51,8 @@ _BLOCKING_CONDITIONS = (
     SlotCondition.WAITING,
 )
 """Conditions that explain why a slot makes no progress, most important first."""
+_DEFAULT_SETTINGS = Settings.model_construct()
+"""For the CLI, which cannot read the operator's settings."""
 _FIXED_REASONS = {
     None: "not reconciled yet; check that the operator is running",
     DisplayStatus.CORDONED: "the node is cordoned and accepts no new pods",
@@ -95,12 +97,13 @@ class SlotSummary:
 
 def summarize_slots(snapshot: PoolSnapshot) -> list[SlotSummary]:
     """Return one row per slot, sorted by namespace, pool and name."""
-    # The operator's settings are not known here, so use the defaults.
-    slot_schedules, settings = SlotSchedules(ScheduleStateCache()), Settings.model_construct()
-    return [summarize_slot(machine, slot_schedules, settings) for machine in group_by_slot(snapshot)]
+    slot_schedules = SlotSchedules(ScheduleStateCache())
+    return [summarize_slot(machine, slot_schedules) for machine in group_by_slot(snapshot)]
 
 
-def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules, settings: Settings) -> SlotSummary:
+def summarize_slot(
+    machine: MachineObjects, slot_schedules: SlotSchedules, settings: Settings = _DEFAULT_SETTINGS
+) -> SlotSummary:
     """Return the row for one slot. `slot_schedules` evaluates whether its schedule's window is open."""
     slot, claim = machine.slot, machine.claim
     reason = _blocking_reason(slot, claim) or _status_reason(machine, slot_schedules)
