@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from decimal import Decimal
 from functools import cache
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
@@ -20,33 +19,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.fit import Room
     from homelab_autoscaler.demand.index import NodeSet
     from homelab_autoscaler.demand.needs import Needs
-    from homelab_autoscaler.demand.packing import Packing
+    from homelab_autoscaler.demand.packing import Machine, Packing
     from homelab_autoscaler.demand.pods import PodSummary
 
 _MAX_LISTED_MACHINES: Final = 4
-
-
-@dataclass(frozen=True, slots=True)
-class Machine:
-    """A machine that pending pods may use.
-
-    Attributes:
-        name: The name of its slot.
-        pool: The name of its Group.
-        room: What it offers once it is ready.
-        cost: Its hourly rate.
-        is_requested: Whether it is already on or booting, so that using it costs nothing.
-        pinned_only: Whether it may be woken only for a pod that is tied to it.
-        obstacle: Why it cannot be used now, as the rest of a sentence such as "is reclaimed". Usually empty.
-    """
-
-    name: str
-    pool: str
-    room: Room
-    cost: Decimal = Decimal(0)
-    is_requested: bool = False
-    pinned_only: bool = False
-    obstacle: str = ""
 
 
 @dataclass(frozen=True, slots=True)

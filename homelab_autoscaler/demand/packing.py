@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
+from decimal import Decimal
 from itertools import chain, combinations
 from math import comb
 from typing import TYPE_CHECKING, Final
@@ -17,9 +18,7 @@ from homelab_autoscaler.demand.index import Shortages, group_nodes, members, uni
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-    from decimal import Decimal
 
-    from homelab_autoscaler.demand.choice import Machine
     from homelab_autoscaler.demand.fit import Room
     from homelab_autoscaler.demand.index import NodeSet, RoomIndex
     from homelab_autoscaler.demand.needs import HostPort, Needs
@@ -31,6 +30,29 @@ _MAX_STEPS: Final = 30_000
 """How many times the search may try to put a pod on a machine. A count keeps the result deterministic."""
 _MAX_STEPS_PER_SET: Final = 1000
 """The steps for one set of machines, in addition to those of a first attempt."""
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """A machine that pending pods may use.
+
+    Attributes:
+        name: The name of its slot.
+        pool: The name of its Group.
+        room: What it offers once it is ready.
+        cost: Its hourly rate.
+        is_requested: Whether it is already on or booting, so that using it costs nothing.
+        pinned_only: Whether it may be woken only for a pod that is tied to it.
+        obstacle: Why it cannot be used now, as the rest of a sentence such as "is reclaimed". Usually empty.
+    """
+
+    name: str
+    pool: str
+    room: Room
+    cost: Decimal = Decimal(0)
+    is_requested: bool = False
+    pinned_only: bool = False
+    obstacle: str = ""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.meta import abbreviate
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.demand.needs import Needs
-from homelab_autoscaler.demand.selectors import NodeRule, Requirement, Term, node_terms
+from homelab_autoscaler.demand.selectors import NODE_NAME, NodeRule, Requirement, Term, node_terms
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -16,8 +16,6 @@ if TYPE_CHECKING:
 
     from homelab_api.core import PersistentVolume, PersistentVolumeClaim, StorageClass
     from homelab_autoscaler.demand.pods import PodSummary
-
-from homelab_autoscaler.demand.selectors import NODE_NAME
 
 _BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
 _SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"

@@ -2,7 +2,8 @@
 
 from decimal import Decimal
 
-from homelab_autoscaler.demand.choice import Machine, PendingPod
+from homelab_autoscaler.demand.choice import PendingPod
+from homelab_autoscaler.demand.packing import Machine
 from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.demand.rooms import make_room
 
