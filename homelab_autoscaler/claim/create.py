@@ -24,7 +24,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api import names
 from homelab_api.meta import KubeObject, ObjectMeta, format_duration
@@ -39,10 +39,11 @@ from homelab_api.v2alpha1 import (
     NodeClaimSpec,
     Reason,
 )
-from homelab_autoscaler.claim.lookup import ClaimReader, list_claims_for_slots
+from homelab_autoscaler.claim.duplicates import is_predecessor, which_is_newer
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import claim_labels, claim_name, next_claim_name
 from homelab_autoscaler.claim.sources import MANUAL
-from homelab_autoscaler.claim.transitions import can_hand_over, can_hand_over_to_user, demands_power_off
+from homelab_autoscaler.claim.transitions import can_hand_over, can_hand_over_to_user
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
@@ -61,7 +62,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.claim.sources import ClaimSource
-    from homelab_autoscaler.runtime.client.patch import Patch
+    from homelab_autoscaler.claim.store import ClaimStore
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.settings import Settings
 
@@ -71,34 +72,6 @@ _LAST_CLAIM_POLL_INTERVAL: Final = 0.05
 """Seconds between reads of a slot while waiting for its `status.lastClaim` to be updated."""
 _MAX_TRIES: Final = 3
 """Maximum tries for a conditional delete that conflicts, or a create whose response is lost."""
-
-
-class ClaimStore(ClaimReader, Protocol):
-    """The methods of `runtime.Client` needed to create and release claims. Reads must be uncached."""
-
-    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
-        """Read an object from the API server."""
-        ...
-
-    def create(self, obj: T) -> T:
-        """Create an object."""
-        ...
-
-    def patch(self, kind: type[T], name: str, namespace: str | None, patch: Patch) -> T:
-        """Patch an object."""
-        ...
-
-    def delete(
-        self,
-        kind: type[T],
-        name: str,
-        namespace: str | None = None,
-        *,
-        uid: str | None = None,
-        resource_version: str | None = None,
-    ) -> None:
-        """Delete an object, with optional preconditions."""
-        ...
 
 
 class SlotUnavailableError(Exception):
@@ -287,9 +260,9 @@ class ClaimFactory:
             # The claim controller may have superseded ours already. Deleting the other would then leave no claim.
             is_ours_active = any(claim.uid == ours.uid for claim in active)
             for other in active:
-                if other.uid == ours.uid or _is_predecessor(other, ours):
+                if other.uid == ours.uid or is_predecessor(other, ours):
                     continue
-                if is_ours_active and _which_is_newer(ours, other) == "other":
+                if is_ours_active and which_is_newer(ours, other) == "other":
                     deleted = self._delete_if_unchanged(other)
                     if deleted:
                         continue
@@ -483,11 +456,6 @@ def _name_for(slot: Node, request: ClaimRequest) -> str:
     return claim_name(slot.name, slot.uid, request.handover_from) if request.handover_from else next_claim_name(slot)
 
 
-def _is_predecessor(other: NodeClaim, ours: NodeClaim) -> bool:
-    """Return whether `ours` was created to replace `other`, and no user or kill switch has deleted `other` since."""
-    return ours.predecessor_uid == other.uid and not demands_power_off(other)
-
-
 def _shortened_drain_timeout(claim: NodeClaim, requested: timedelta | None) -> timedelta | None:
     """Return the requested drain timeout if the claim has none or a longer one, otherwise None."""
     if requested is None:
@@ -513,25 +481,6 @@ def _slot_taken_error(slot_name: str, holder: NodeClaim) -> SlotTakenError:
     else:
         detail = f'is still recording the result of its finished claim "{holder.name}". Try again in a few seconds'
     return SlotTakenError(slot_name, holder, detail)
-
-
-def _which_is_newer(ours: NodeClaim, other: NodeClaim) -> Literal["ours", "other"]:
-    """Return which of two active claims was created later. Competing creators get consistent answers.
-
-    Creation timestamps have a resolution of one second, so ties are broken by resourceVersion. `ours` still has the
-    version of its creation. A lower version on `other` proves that it is older. A higher version proves nothing if
-    `other` was modified after its creation, so a modified `other` counts as the older claim.
-    """
-    ours_created, other_created = ours.metadata.creation_timestamp, other.metadata.creation_timestamp
-    if ours_created is not None and other_created is not None and ours_created != other_created:
-        return "ours" if ours_created > other_created else "other"
-    other_has_status = other.status.phase is not None or bool(other.status.attempt)
-    other_is_unmodified = not (other_has_status or other.committed or other.deleting)
-    try:
-        other_is_later = int(other.metadata.resource_version) > int(ours.metadata.resource_version)
-    except ValueError:  # Kubernetes does not guarantee that a resourceVersion is a number.
-        other_is_later = other.uid > ours.uid
-    return "other" if other_is_unmodified and other_is_later else "ours"
 
 
 def _has_same_request_id(existing: NodeClaim, claim: NodeClaim) -> bool:

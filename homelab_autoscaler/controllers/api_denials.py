@@ -21,7 +21,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
-from homelab_autoscaler.lifecycle.snapshot import claim_if_responsible
+from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, Result

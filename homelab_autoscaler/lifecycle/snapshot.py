@@ -13,101 +13,36 @@ Terms that are used below (docs/reference/glossary.md has more):
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
-from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
-from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.slot_objects import SlotObjects, is_deleted_automatically
 from homelab_autoscaler.phase import (
     ClaimInput,
     Input,
     Operation,
-    find_owning_claim,
     has_duplicate_claims,
-    observed_power,
-    superseded_claims,
-    unusable_reason,
 )
-from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
-from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
-from homelab_autoscaler.slot.reclaim_request import (
-    is_created_before_return_grace_end,
-    is_reclaimable,
-    last_handled_request,
-    pending_reclaim_request,
-    return_grace_end,
-)
-from homelab_autoscaler.slot.takeover import is_inherited_claim, is_inherited_slot
 
 if TYPE_CHECKING:
-    from homelab_api.core import CoreNode, Job, NodeCondition
-    from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
+    from homelab_api.core import Job
 
 
 @dataclass(frozen=True)
-class SlotSnapshot:
-    """A slot and every object that affects its power decisions, at one point in time.
+class SlotSnapshot(SlotObjects):
+    """A slot's objects, and what follows from them about its startups and shutdowns."""
 
-    Attributes:
-        slot: The slot.
-        group: The slot's pool. None if the slot names no Group or the Group does not exist.
-        claims: All claims for the slot, including terminal ones.
-        reclaim: The slot's NodeReclaim, if there is one.
-        node: The Kubernetes Node that the machine's kubelet registered.
-        jobs: The slot's lifecycle Jobs.
-        heartbeat: The kubelet's heartbeat. UNKNOWN when no decision depends on it.
-        now: When the snapshot was taken.
-        power_off_wait: Seconds for which a machine may still appear to be on after its shutdown Job ended.
-        identity: Whether the Node belongs to this slot's physical machine.
-        schedules: The ScheduledMachines that refer to the slot.
-        dry_run: Whether the operator runs in dry-run mode.
-    """
-
-    slot: Node
-    group: Group | None
-    claims: tuple[NodeClaim, ...]
-    reclaim: NodeReclaim | None
-    node: CoreNode | None
-    jobs: tuple[Job, ...]
-    heartbeat: Heartbeat
-    now: datetime
-    power_off_wait: float
-    identity: IdentityCheck = field(default_factory=IdentityCheck)
-    schedules: tuple[ScheduledMachine, ...] = ()
-    dry_run: bool = False
-
-    # The slot, its claims and its pool
-
-    @property
-    def key(self) -> tuple[str, str]:
-        """The slot's (namespace, name)."""
-        return self.slot.namespace, self.slot.name
-
-    @cached_property
-    def owning_claim(self) -> NodeClaim | None:
-        """The active claim, or else a terminal claim that may have left the machine on.
-
-        A terminal claim does not count if it has no finalizer or a reclaim ended it. See `claim_if_responsible`.
-        """
-        return claim_if_responsible(find_owning_claim(self.claims))
-
-    @cached_property
-    def extra_claims(self) -> list[NodeClaim]:
-        """Active claims other than the owning claim. The claim controller will fail them as superseded."""
-        return superseded_claims(self.claims)
+    # Whether the machine still has to be shut down
 
     @property
     def never_used(self) -> bool:
@@ -120,99 +55,6 @@ class SlotSnapshot:
             or self.orphaned_shutdown is not None
         )
         return not used
-
-    @property
-    def needs_takeover(self) -> bool:
-        """Whether the slot or one of its claims still has to be taken over from the previous controller."""
-        return is_inherited_slot(self.slot) or any(map(is_inherited_claim, self.claims))
-
-    @property
-    def unsupported_spec(self) -> str:
-        """A message about a field that this operator version cannot parse, or "".
-
-        The slot, its Kubernetes Node, its active claims and its enabled schedules are checked.
-        """
-        if self.slot.spec.unsupported_reason:
-            return self.slot.spec.unsupported_reason
-        if self.node is not None and self.node.unreadable_reason:
-            return f"Kubernetes Node {self.node.name}, {self.node.unreadable_reason}"
-        obj = self.unreadable_requester
-        return f"{obj.resource.kind} {obj.name}, {obj.spec.unsupported_reason}" if obj else ""
-
-    @property
-    def unreadable_requester(self) -> NodeClaim | ScheduledMachine | None:
-        """An active claim or enabled schedule of the slot that cannot be parsed, or None."""
-        requesters: list[NodeClaim | ScheduledMachine] = [
-            *(claim for claim in self.claims if claim.active),
-            *(obj for obj in self.schedules if obj.spec.is_enabled and not obj.spec.kill_switch),
-        ]
-        return next((obj for obj in requesters if obj.spec.unsupported_reason and not obj.deleting), None)
-
-    @cached_property
-    def freeze(self) -> ActiveFreeze | None:
-        """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
-        return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
-
-    @cached_property
-    def power_cut(self) -> PowerCut | None:
-        """The power cut that forbids powering the machine on, or None."""
-        return find_power_cut(self.group)
-
-    @property
-    def is_shed(self) -> bool:
-        """Whether the pool was shed and has not resumed, so that no claim can be created."""
-        return self.power_cut is not None and self.power_cut.forbids_claims
-
-    def must_postpone_release(self, claim: NodeClaim) -> bool:
-        """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""
-        is_frozen = self.freeze is not None and claim.committed
-        return claim.wants_machine and (is_frozen or bool(claim.spec.unsupported_reason))
-
-    # The Node and its kubelet
-
-    @property
-    def node_name(self) -> str:
-        """The Node name that operations use: the one recorded on the owning claim, or else the slot's."""
-        return recorded_node_name(self.owning_claim, self.slot)
-
-    @property
-    def node_ready_condition(self) -> NodeCondition | None:
-        """The Node's Ready condition, or None if the Node or the condition is missing."""
-        return self.node.condition("Ready") if self.node else None
-
-    @property
-    def power(self) -> PowerState:
-        """The observed power state. ON means that the Node is Ready."""
-        return observed_power(self.node)
-
-    @cached_property
-    def unusable_reason(self) -> str | None:
-        """Why the Node cannot accept pods, or None if it can."""
-        taints = self.group.spec.node_readiness_taints if self.group else ()
-        return self.identity.wrong_machine_message or unusable_reason(self.node, taints)
-
-    def gate_blocker(self, node: CoreNode) -> str | None:
-        """Return why `node` cannot accept pods, ignoring the cordon that the readiness gate removes."""
-        taints = self.group.spec.node_readiness_taints if self.group else ()
-        return unusable_reason(node, taints, ignore_own_cordon=True)
-
-    @property
-    def namespace_conflict(self) -> str:
-        """A message if the Node belongs to a slot in another namespace, otherwise ""."""
-        namespace = foreign_namespace(self.node, self.slot)
-        return f'"{self.node_name}" belongs to a slot in namespace "{namespace}"' if namespace else ""
-
-    @cached_property
-    def is_kubelet_running(self) -> bool:
-        """Whether the kubelet appears to be running: it reports Ready or NotReady, or renews its Lease.
-
-        Ready=False counts unless the heartbeat is known to have stopped, because only a running kubelet writes it.
-        About 40 seconds after the kubelet stops, the node lifecycle controller replaces it with Ready=Unknown.
-        """
-        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
-            return True
-        ready = self.node_ready_condition
-        return ready is not None and ready.status == "False" and self.heartbeat is not Heartbeat.STOPPED
 
     @cached_property
     def is_kubelet_stopped(self) -> bool:
@@ -232,91 +74,6 @@ class SlotSnapshot:
             return True  # The spec cannot be parsed, so assume that the machine is on.
         inputs = self.decision_input()
         return inputs.counts_as_on or (self.node is not None and not inputs.off_confirmed)
-
-    @property
-    def heartbeat_lost(self) -> bool | None:
-        """Whether the heartbeat of a claimed machine has stopped. A missing Node counts as stopped.
-
-        None means that it is not known yet, for example because it takes two reads to see that a Lease is not renewed.
-        """
-        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
-            return False
-        if self.node is None or self.heartbeat is Heartbeat.STOPPED:
-            return True
-        return None
-
-    @property
-    def needs_drain(self) -> bool:
-        """Whether a drain must precede the power-off: the Node exists and its heartbeat has not stopped.
-
-        This includes NotReady Nodes, because their pods may still be running.
-        """
-        return self.node is not None and (self.power is PowerState.ON or self.heartbeat is not Heartbeat.STOPPED)
-
-    # Reclaim and return
-
-    @cached_property
-    def is_reclaimable(self) -> bool:
-        """Whether a person uses this machine and is allowed to reclaim it."""
-        return is_reclaimable(self.slot, self.schedules)
-
-    @cached_property
-    def reclaim_request(self) -> ReclaimRequest | None:
-        """The reclaim request on the Node that has not been handled yet, or None."""
-        return pending_reclaim_request(self.node, self.slot, self.schedules)
-
-    @property
-    def is_reclaimed(self) -> bool:
-        """Whether the slot has a NodeReclaim or its Node has an unhandled reclaim request.
-
-        A request therefore takes effect as soon as it is written, before any controller has processed it.
-        """
-        return self.reclaim is not None or self.reclaim_request is not None
-
-    @cached_property
-    def power_on_record(self) -> PowerOnRecord | None:
-        """The stored record of who powered the machine on. `power_on.current_record` adds the latest evidence."""
-        return PowerOnRecord.read(self.slot)
-
-    @property
-    def is_recorded_as_owners(self) -> bool:
-        """Whether the slot records that the machine is on for its owner."""
-        return self.power_on_record is not None and self.power_on_record.state is PowerOnState.BY_OWNER
-
-    def was_ejected(self, reclaim: NodeReclaim) -> bool:
-        """Return whether the slot records that the Node was emptied for this reclaim."""
-        last_reclaim = last_handled_request(self.slot)
-        return last_reclaim is not None and last_reclaim.reclaim_uid == reclaim.uid
-
-    def needs_ejection(self, reclaim: NodeReclaim) -> bool:
-        """Return whether the Node has not been emptied for this reclaim yet, or the owner has made a new request."""
-        return not self.was_ejected(reclaim) or self.reclaim_request is not None
-
-    @property
-    def is_returning(self) -> bool:
-        """Whether the owner is returning the machine. It still counts as reclaimed, but new claims are allowed."""
-        return self.reclaim is not None and self.reclaim.deleting and not self.needs_ejection(self.reclaim)
-
-    @property
-    def return_grace_until(self) -> datetime | None:
-        """The end of the grace period in which a returned machine stays on without a claim, or None.
-
-        This keeps the machine from powering off while its owner is still sitting at it. A terminal claim, such as one
-        that failed before the reclaim, counts as no claim. So does a claim that a schedule or the autoscaler is
-        deleting. See docs/design/reclaim.md.
-        """
-        until = return_grace_end(self.slot)
-        if until is None or self.now >= until:
-            return None
-        claim = self.owning_claim
-        is_unclaimed = claim is None or claim.phase.terminal or _is_deleted_automatically(claim)
-        return until if is_unclaimed else None
-
-    def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
-        """Return whether the claim was created before the return grace period ended."""
-        return is_created_before_return_grace_end(claim, self.slot)
-
-    # Whether the machine still has to be shut down
 
     @cached_property
     def has_pending_shutdown(self) -> bool:
@@ -338,7 +95,7 @@ class SlotSnapshot:
         first, which is harmless for a machine that is already off. A machine that stays on for its owner gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        needs_attempt = claim.deleting and not (self.is_recorded_as_owners and _is_deleted_automatically(claim))
+        needs_attempt = claim.deleting and not (self.is_recorded_as_owners and is_deleted_automatically(claim))
         stopped_counts_as_off = heartbeat_stopped and (not needs_attempt or self._shutdown_was_attempted(claim))
         return needs_shutdown(
             claim, self.jobs, appears_off=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
@@ -573,34 +330,6 @@ class SlotSnapshot:
 def _latest(*times: datetime | None) -> datetime | None:
     """Return the latest of the times that are not None, or None if there is none."""
     return max((at for at in times if at is not None), default=None)
-
-
-def _is_deleted_automatically(claim: NodeClaim) -> bool:
-    """Return whether a schedule or the autoscaler, and not a person, is deleting the claim."""
-    return claim.deleting and end_reason(claim) is not Reason.DELETED_BY_HAND
-
-
-def claim_if_responsible(claim: NodeClaim | None) -> NodeClaim | None:
-    """Return the claim if it is responsible for the machine (it is active or committed), otherwise None.
-
-    A committed claim still has the operator's finalizer, because its machine may have been powered on.
-
-    This differs from `NodeClaim.holds_machine` in one case: a claim that a reclaim ended is never responsible. When the
-    owner returns the machine, it is then unclaimed and gets the return grace period. With a terminal claim it would be
-    powered off immediately, in front of its owner.
-    """
-    if claim is None or claim.active:
-        return claim
-    ended_by_reclaim = claim.status.reason is Reason.EMERGENCY_RECLAIM
-    return claim if claim.committed and not ended_by_reclaim else None
-
-
-def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:
-    """Return the Node name recorded on the claim, or else the slot's.
-
-    The recorded name keeps track of a running machine if `spec.kubernetesNodeName` changes.
-    """
-    return (claim.status.node_name if claim else "") or slot.spec.kubernetes_node_name
 
 
 def job_ended_at(job: Job) -> datetime | None:

@@ -16,7 +16,8 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, claim_if_responsible, recorded_node_name
+from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.phase import find_owning_claim, observed_power
 from homelab_autoscaler.runtime import KindNotServedError, NotFoundError
 from homelab_autoscaler.slot.job_identity import job_slot_name

@@ -14,7 +14,7 @@ from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.lifecycle.jobs.pods import redact_command_line
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, claim_if_responsible, recorded_node_name
+from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
 from homelab_autoscaler.lifecycle.snapshot_readers import read_heartbeat
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ApiError, Client, Clock
@@ -35,6 +35,7 @@ from homelab_autoscaler.views.ups import ups_report
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.machine import MachineObjects

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, recorded_node_name
+from homelab_autoscaler.lifecycle.slot_objects import recorded_node_name
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.snapshot_readers import (
     node_name_of_slot,
     slot_of_claim,

@@ -40,7 +40,7 @@ from homelab_autoscaler.cli.lookup import (
 )
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
 from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_ejection
-from homelab_autoscaler.lifecycle.snapshot import recorded_node_name
+from homelab_autoscaler.lifecycle.slot_objects import recorded_node_name
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS, field_disabled_by_reclaim
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, Client, ForbiddenError, MergePatch, NotFoundError
 from homelab_autoscaler.runtime.client import NO_RETRY

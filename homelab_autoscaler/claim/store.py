@@ -1,0 +1,41 @@
+"""The part of the API client that `ClaimFactory` uses."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+from homelab_api.meta import KubeObject
+from homelab_autoscaler.claim.lookup import ClaimReader
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime.client.patch import Patch
+
+T = TypeVar("T", bound=KubeObject)
+
+
+class ClaimStore(ClaimReader, Protocol):
+    """The methods of `runtime.Client` needed to create and release claims. Reads must be uncached."""
+
+    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
+        """Read an object from the API server."""
+        ...
+
+    def create(self, obj: T) -> T:
+        """Create an object."""
+        ...
+
+    def patch(self, kind: type[T], name: str, namespace: str | None, patch: Patch) -> T:
+        """Patch an object."""
+        ...
+
+    def delete(
+        self,
+        kind: type[T],
+        name: str,
+        namespace: str | None = None,
+        *,
+        uid: str | None = None,
+        resource_version: str | None = None,
+    ) -> None:
+        """Delete an object, with optional preconditions."""
+        ...
