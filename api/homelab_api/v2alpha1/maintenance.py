@@ -12,9 +12,9 @@ from homelab_api.meta import Duration, KubeModel, parse_duration
 from homelab_api.schema import POSITIVE_DURATION, Bounds, CelRule, IntOrString, ListType, SchemaFrom, max_duration
 from homelab_api.time_window import TimeWindow
 
-_DAYS: Final = re.compile(r"([0-9]{1,4})d(.*)")
-_PATTERN: Final = "^([0-9]{1,4}d)?([0-9]{1,5}([.][0-9]{1,9})?h)?([0-9]{1,7}m)?([0-9]{1,8}([.][0-9]{1,9})?s)?$"
-_FIX: Final = "use whole days, hours or both, such as 14d, 36h or 1d12h"
+_DAYS: Final = re.compile(r"([0-9]{1,3})d(.*)")
+_IS_DAYS: Final = "type(self) == string && self.matches('^[0-9]{1,3}d(([01]?[0-9]|2[0-3])h)?$')"
+_INVALID: Final = "not a duration of less than 1000 days: use whole days, hours or both, such as 14d, 36h or 1d12h"
 
 
 def _parse_days(value: object) -> object:
@@ -32,11 +32,7 @@ class Maintenance(KubeModel):
         SchemaFrom(str),
         IntOrString(),
         Bounds(max_length=32),
-        CelRule(
-            f"type(self) == string && self.matches('{_PATTERN}')",
-            f"not a duration: {_FIX}",
-            f"'\"' + string(self) + '\" is not a duration: {_FIX}'",
-        ),
+        CelRule(f"{_IS_DAYS} || {max_duration('23999h').rule}", _INVALID, f"'\"' + string(self) + '\" is {_INVALID}'"),
         POSITIVE_DURATION,
     ] = timedelta(days=14)
     """How long a machine may stay off before it is booted, for example `14d` or `36h`."""

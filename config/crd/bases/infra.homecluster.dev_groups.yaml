@@ -362,10 +362,13 @@ spec:
                     maxLength: 32
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,4}d)?([0-9]{1,5}([.][0-9]{1,9})?h)?([0-9]{1,7}m)?([0-9]{1,8}([.][0-9]{1,9})?s)?$')
-                      message: 'not a duration: use whole days, hours or both, such as 14d, 36h or 1d12h'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration: use whole days, hours or
-                        both, such as 14d, 36h or 1d12h'''
+                    - rule: type(self) == string && self.matches('^[0-9]{1,3}d(([01]?[0-9]|2[0-3])h)?$') || type(self)
+                        == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') && duration(self.replace('µ',
+                        'u')) <= duration('23999h')
+                      message: 'not a duration of less than 1000 days: use whole days, hours or both, such as 14d,
+                        36h or 1d12h'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of less than 1000 days: use
+                        whole days, hours or both, such as 14d, 36h or 1d12h'''
                     - rule: type(self) != string || self.matches('[1-9]')
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to

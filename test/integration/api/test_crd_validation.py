@@ -67,6 +67,8 @@ INVALID_CASES = [
     (GROUPS, "w1", {"drain": {"timeout": "5 minutes"}}, "spec.drain.timeout", '"5 minutes"', "90s or 12m10s"),
     (GROUPS, "w1", {"maintenance": {"afterOff": "2w"}}, "spec.maintenance.afterOff", '"2w"', "14d, 36h"),
     (GROUPS, "w1", {"maintenance": {"afterOff": 14}}, "spec.maintenance.afterOff", '"14"', "14d, 36h"),
+    (GROUPS, "w1", {"maintenance": {"afterOff": "1000d"}}, "spec.maintenance.afterOff", '"1000d"', "1000 days"),
+    (GROUPS, "w1", {"maintenance": {"afterOff": "24000h"}}, "spec.maintenance.afterOff", '"24000h"', "1000 days"),
     (GROUPS, "w1", {"maintenance": {"afterOff": "0d"}}, "spec.maintenance.afterOff", '"0d"', "greater than zero"),
     (GROUPS, "w1", {"maxNodeProvisionTime": "0s"}, "spec.maxNodeProvisionTime", '"0s"', "greater than zero"),
     (GROUPS, "w1", {"scaleDownUtilizationThreshold": "50%"}, "spec.scaleDownUtilizationThreshold", '"50%"', '"0.5"'),
