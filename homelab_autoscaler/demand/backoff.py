@@ -183,8 +183,8 @@ def _without_excused(
     if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
         return record
     if not _is_idle_release(claim):  # For example, a reclaim or a power cut interrupted the pods.
-        kept = {key: entry for key, entry in record.outcomes.items() if entry not in {Outcome.UNUSED, Outcome.FAILED}}
-        return replace(record, outcomes=kept)
+        excused = {Outcome.UNUSED, Outcome.FAILED}
+        return replace(record, outcomes={key: entry for key, entry in record.outcomes.items() if entry not in excused})
     if now - claim.status.ready_at > group.spec.wake_on_demand.idle_timeout + timedelta(seconds=settings.wake_backoff):
         # The machine was in use for so long that a failed pod does not cause frequent boots.
         kept = {key: Outcome.RAN if entry is Outcome.FAILED else entry for key, entry in record.outcomes.items()}

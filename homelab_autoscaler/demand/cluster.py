@@ -43,7 +43,7 @@ WORKLOAD_KINDS: Final[tuple[type[KubeObject], ...]] = (
     PodDisruptionBudget,
 )
 """The kinds that the operator watches, in all namespaces, only while a pool uses wake on demand."""
-VIEW_KINDS: Final = (*POOL_KINDS, CoreNode, *WORKLOAD_KINDS)
+VIEW_KINDS: Final[tuple[type[KubeObject], ...]] = (*POOL_KINDS, CoreNode, *WORKLOAD_KINDS)
 
 
 def key_of(obj: KubeObject) -> str:

@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from homelab_api.core import Taint
-    from homelab_api.core.scheduling import Container, ContainerAllocation, Resources, SchedulingSpec, SchedulingStatus
+    from homelab_api.core.scheduling import Container, ContainerAllocation, SchedulingSpec, SchedulingStatus
+    from homelab_api.core.storage import Resources
 
 _ALL_ADDRESSES: Final = "0.0.0.0"  # noqa: S104 - only compared
 

@@ -141,11 +141,12 @@ class Packer:
 
     def _repack(self, start: Packing, items: Sequence[Item], added: set[int]) -> Packing:
         """Pack the pods as the next call will, when these machines are booting. Add the machines that it would add."""
-        for _ in range(_MAX_REPACKS):
-            packing = self._first_fit(self._with_machines(start, added), items)
+        packing = self._first_fit(self._with_machines(start, added), items)
+        for _ in range(_MAX_REPACKS - 1):
             if packing.added_to(start) <= added:
                 break
             added = packing.added_to(start)
+            packing = self._first_fit(self._with_machines(start, added), items)
         for unused in packing.rooms.keys() - start.rooms.keys() - packing.added_to(start):
             del packing.rooms[unused]
         return packing

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
+from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.pause import MAX_CORDON_WAIT
 from homelab_autoscaler.phase import has_foreign_cordon
 
 if TYPE_CHECKING:

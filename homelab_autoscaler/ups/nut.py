@@ -222,7 +222,7 @@ def _exchange(connection: socket.socket, request: str, deadline: float) -> str:
             raise ReplyTooLargeError
         connection.settimeout(_seconds_until(deadline))
         if not (data := connection.recv(_MAX_LINE_BYTES - len(reply))):
-            raise RemoteDisconnected
+            raise RemoteDisconnected("the server closed the connection")
         reply += data
     return reply.decode("ascii", "replace").strip()
 

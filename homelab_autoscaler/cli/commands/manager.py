@@ -258,7 +258,7 @@ def manager(
             _UPS,
             "HOST:PORT[=DIR]",
             "A NUT server that pools may use. DIR has the files username and password, and the name that pools give as "
-            "secretName. Repeatable. Helm value: `ups.servers`.",
+            "`secretName`. Repeatable. Helm value: `ups.servers`.",
             show_default="none",
         ),
     ] = None,

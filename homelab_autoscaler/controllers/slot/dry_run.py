@@ -164,16 +164,20 @@ class _Prediction:
         elif is_expired(claim, snapshot.now) and not extension_end:
             self._release(claim, Reason.EXPIRED, "it has expired")
         elif claim.wants_machine and (objection := deps.schedules.objection_to(snapshot, claim)):
-            schedule = effective_schedule(snapshot.schedules)
-            is_killed = schedule is not None and schedule.spec.kill_switch
-            self._release(claim, Reason.KILL_SWITCH if is_killed else Reason.SCHEDULE_ENDED, objection)
-            grace_end = schedule.status.next_cleanup if schedule is not None and not is_killed else None
-            if grace_end is not None and snapshot.now < grace_end and not deps.evictor.is_empty(snapshot.node_name):
-                self._note_delay(f"the schedule's grace period lasts until {format_time(grace_end)}", grace_end)
+            self._follow_schedule_end(claim, objection)
         elif is_candidate(claim, snapshot.group):
             self._follow_idle_timeout(claim)
         else:
             self._recheck(claim.spec.expires_at)
+
+    def _follow_schedule_end(self, claim: NodeClaim, objection: str) -> None:
+        deps, snapshot = self._deps, self._snapshot
+        schedule = effective_schedule(snapshot.schedules)
+        is_killed = schedule is not None and schedule.spec.kill_switch
+        self._release(claim, Reason.KILL_SWITCH if is_killed else Reason.SCHEDULE_ENDED, objection)
+        grace_end = schedule.status.next_cleanup if schedule is not None and not is_killed else None
+        if grace_end is not None and snapshot.now < grace_end and not deps.evictor.is_empty(snapshot.node_name):
+            self._note_delay(f"the schedule's grace period lasts until {format_time(grace_end)}", grace_end)
 
     def _follow_idle_timeout(self, claim: NodeClaim) -> None:
         deps, now = self._deps, self._snapshot.now
