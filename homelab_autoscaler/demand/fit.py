@@ -6,9 +6,10 @@ pessimistic. Use it to release them.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.demand.needs import UsedPorts
 from homelab_autoscaler.demand.selectors import NODE_NAME, matches
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ class Room:
     labels: Mapping[str, str]
     taints: tuple[Taint, ...]
     free: Mapping[str, int]
-    host_ports: tuple[HostPort, ...] = ()
+    host_ports: UsedPorts = field(default_factory=UsedPorts)
     repelled: tuple[Term, ...] = ()
     has_unreadable_pod: bool = False
 
@@ -46,13 +47,14 @@ class Room:
 
     def with_pods(self, pods: Iterable[Needs]) -> Room:
         """Return the room that is left after these pods are added. They do not have to fit."""
-        free, ports = dict(self.free), self.host_ports
+        free = dict(self.free)
+        ports: list[HostPort] = []
         for needs in pods:
             ports += needs.host_ports
             for resource, amount in needs.requests:
                 if resource in free:
                     free[resource] -= amount
-        return replace(self, free=free, host_ports=ports)
+        return replace(self, free=free, host_ports=self.host_ports.including(ports))
 
 
 def why_unfit(needs: Needs, room: Room) -> str:
@@ -97,6 +99,6 @@ def why_full(needs: Needs, room: Room) -> str:
         if amount > room.free[resource]:
             return "has too many pods" if resource == "pods" else f"has too little free {resource}"
     for port in needs.host_ports:
-        if any(map(port.conflicts_with, room.host_ports)):
+        if room.host_ports.conflicts_with(port):
             return f"already uses host port {port.port}"
     return ""

@@ -11,7 +11,7 @@ from homelab_api.quantity import parse_quantity
 from homelab_autoscaler.demand.selectors import NodeRule, Term, equal_labels, label_term, node_terms
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from homelab_api.core import Taint
     from homelab_api.core.scheduling import Container, ContainerAllocation, SchedulingSpec, SchedulingStatus
@@ -43,10 +43,23 @@ class HostPort(NamedTuple):
     protocol: str
     address: str
 
-    def conflicts_with(self, other: HostPort) -> bool:
-        """Return whether two pods with these ports cannot share a node."""
-        return self[:2] == other[:2] and (
-            self.address == other.address or _ALL_ADDRESSES in {self.address, other.address}
+
+class UsedPorts(NamedTuple):
+    """The host ports of a node's pods. These are sets, because a tenant can open thousands of ports."""
+
+    exact: frozenset[tuple[int, str, str]] = frozenset()
+    on_any_address: frozenset[tuple[int, str]] = frozenset()
+
+    def including(self, ports: Sequence[HostPort]) -> UsedPorts:
+        """Return the ports that are in use after these are opened."""
+        if not ports:
+            return self
+        return UsedPorts(self.exact.union(ports), self.on_any_address.union(port[:2] for port in ports))
+
+    def conflicts_with(self, port: HostPort) -> bool:
+        """Return whether a pod cannot open this port."""
+        return port[:2] in self.on_any_address and (
+            port.address == _ALL_ADDRESSES or port in self.exact or (*port[:2], _ALL_ADDRESSES) in self.exact
         )
 
 

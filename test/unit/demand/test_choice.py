@@ -202,3 +202,9 @@ def test_index_agrees_with_the_fit_check():
         needs = PodSummary.from_json(case.pod).needs
         fitting = [position for position, room in enumerate(rooms) if not why_unfit(needs, room)]
         assert list(members(index.candidates(needs))) == fitting, case.name
+
+
+def test_pods_with_thousands_of_host_ports_do_not_stall_the_choice():
+    ports = [[{"hostPort": 100 * number + offset} for offset in range(1, 101)] for number in range(110)]
+    pods = [pending(f"p{number}", containers=[{"ports": entries}]) for number, entries in enumerate(ports)]
+    assert woken(pods, [machine("a"), machine("b")]) == ["a"]
