@@ -164,8 +164,8 @@ def slow_boot_advice(seconds: float, timeout: float) -> str:
     if seconds <= timeout / 2:
         return ""
     return (
-        f"Set spec.maxNodeProvisionTime of the Group to {seconds * 2:.0f}s, and add --max-node-provision-time="
-        f"{seconds * 2:.0f}s to Cluster Autoscaler (Helm value clusterAutoscaler.extraArgs)."
+        f"Set spec.maxNodeProvisionTime of the Group to {seconds * 2:.0f}s. If you use Cluster Autoscaler, also add "
+        f"--max-node-provision-time={seconds * 2:.0f}s to the Helm value clusterAutoscaler.extraArgs."
     )
 
 

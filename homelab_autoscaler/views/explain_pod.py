@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1 import Group, Node, PowerState
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.views.base import JsonView
@@ -80,6 +80,9 @@ def explain_pod(
     bound = (slot for slot in view.all(Node) if slot.spec.kubernetes_node_name == pod.state.node_name)
     slot = verdict.slot or next(bound, None)
     actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
+    if slot and pod.state.node_name and pod.state.phase == "Pending" and slot.status.power_state is PowerState.OFF:
+        advice = f"A pod with spec.nodeName wakes no machine. Use a node selector for {names.LABEL_HOSTNAME}, or run"
+        actions.append(Action(advice, commands.own("claim", slot.name)))
     if pod.state.unschedulable_since is not None:
         actions += _actions_without_wake_on_demand(groups, commands)
     return PodExplanation(

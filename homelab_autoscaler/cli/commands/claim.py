@@ -13,7 +13,16 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time, parse_duration
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, Reason, SlotCondition
+from homelab_api.v2alpha1 import (
+    ClaimCondition,
+    ClaimPhase,
+    DisplayStatus,
+    Group,
+    Node,
+    NodeClaim,
+    Reason,
+    SlotCondition,
+)
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
@@ -34,6 +43,7 @@ from homelab_autoscaler.cli.output.times import format_time_span
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.time_flags import parse_future_time
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
+from homelab_autoscaler.demand.idle import NEEDED_BY_PODS
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import ConflictError, ForbiddenError, MergePatch, NotFoundError
 
@@ -244,7 +254,8 @@ def unclaim(
 ) -> None:
     """Release the active claims of machines. The operator drains the machines and powers them off.
 
-    Cluster Autoscaler or a schedule may claim a machine again. A claim that was shed in a power cut is not restored.
+    A pending pod, Cluster Autoscaler or a schedule may claim a machine again. A claim that was shed in a power cut is
+    not restored.
 
     Examples:
         # Power off two machines and wait until they are off
@@ -290,6 +301,11 @@ def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal
         factory = ClaimFactory(cluster.client, cluster.clock, read_settings(flag_values={}))
         factory.release(released, Reason.DELETED_BY_HAND)
         typer.echo(f'nodeclaim "{released.name}" released; {released.slot_name} will be drained and powered off')
+        if (idle := released.condition(ClaimCondition.IDLE)) and idle.reason == NEEDED_BY_PODS:
+            warn(
+                f"pods need {released.slot_name} and may wake it again. To keep it off, set spec.paused of its slot "
+                "to true."
+            )
     if force:  # This comes second, so that an interrupted command cannot affect how the claim ends later.
         _request_force(cluster.client, released, "true")
         typer.echo(f"pods on {released.slot_name} that cannot be evicted are deleted")

@@ -72,6 +72,11 @@ def test_machine_that_is_not_woken_has_a_reason_and_a_fix(cluster, cli, pool, po
     assert fix in machine["fix"]
 
 
+def test_pod_that_bypasses_the_scheduler_gets_advice(cluster, cli):
+    create_pod(cluster, nodeName="node-m")
+    assert "A pod with spec.nodeName wakes no machine. Use a node selector" in cli("explain", "pod/app")
+
+
 def test_frozen_pool_is_explained_and_the_pod_is_counted(cluster, cli):
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
     create_pod(cluster)

@@ -40,6 +40,14 @@ def test_pod_that_keeps_a_machine_on_is_named_and_then_the_release(cluster, cli)
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["idle"]["releaseAt"].startswith("2026-03-04T09:05")
 
 
+def test_unclaim_warns_that_pods_may_wake_the_machine_again(cluster, cli):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
+    cluster.create_pod("bare")
+    cluster.run(3)
+    assert "pods need m and may wake it again" in cli("unclaim", "m")
+
+
 def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
     cluster.apply_group(ups=UPS_SPEC)
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
