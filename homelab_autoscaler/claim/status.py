@@ -157,6 +157,12 @@ class ClaimStatusWriter:
         merged = merge_conditions(without_conditions(claim.status.conditions, condition.type), [condition], since)
         self._write(claim, {"conditions": [entry.to_json() for entry in merged]})
 
+    def clear_idle(self, claim: NodeClaim) -> None:
+        """Remove the Idle condition, if the claim has it."""
+        others = without_conditions(claim.status.conditions, ClaimCondition.IDLE)
+        if others != claim.status.conditions:
+            self._write(claim, {"conditions": [entry.to_json() for entry in others]})
+
     def set_machine_committed(
         self, claim: NodeClaim, message: str, *, power_requested: bool, at: datetime | None = None
     ) -> NodeClaim:

@@ -7,6 +7,7 @@ nodes. See docs/design/wake-on-demand.md.
 from __future__ import annotations
 
 import threading
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -25,7 +26,15 @@ from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_d
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested
 from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, IncompleteListError, Manager, Request, Result
+from homelab_autoscaler.runtime import (
+    ApiError,
+    ControllerBuilder,
+    IncompleteListError,
+    Manager,
+    NotFoundError,
+    Request,
+    Result,
+)
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 
@@ -40,7 +49,6 @@ log = structlog.get_logger(__name__)
 
 _REQUEST: Final = Request("", "all-pools")
 _UNKNOWN_PODS: Final = "the pods on its node"
-_MAX_REQUESTER_LENGTH: Final = 256
 _SYNC_SECONDS: Final = 60.0
 """How long the pod cache may be unavailable, as after a restart, before the idle timers are reset."""
 
@@ -69,6 +77,7 @@ class IdleReconciler:
         if (wait := self._next_plan_at - deps.clock.monotonic()) > 0:
             return Result(requeue_after=wait)
         self._next_plan_at = deps.clock.monotonic() + deps.settings.requeue_delay
+        self._clear_stale_timers()
         with self._lock:
             seen_pods, self._seen_pods = self._seen_pods, {}
         view, now = deps.workloads.view(), deps.clock.now()
@@ -76,7 +85,7 @@ class IdleReconciler:
             return self._wait_for_pods()
         self._unsynced_since = None
         delays, has_released = [deps.settings.idle_resync], False
-        for candidate in plan_releases(view, deps.protection, now, seen_pods.values()):
+        for candidate in plan_releases(view, deps.protection, deps.settings, now, seen_pods.values()):
             try:
                 deps.claim_status.set_idle(candidate.claim, candidate.condition, candidate.idle_since)
                 self._sync_scale_down_annotation(candidate, view.node_of(candidate.slot))
@@ -93,6 +102,15 @@ class IdleReconciler:
                 times = (candidate.due_at, candidate.blocked_until)
                 delays += [(at - now).total_seconds() for at in times if at is not None and at > now]
         return Result(requeue_after=min(delays))
+
+    def _clear_stale_timers(self) -> None:
+        """Remove the `Idle` condition where a change of the Group has ended the timer. It must not resume later."""
+        deps = self._deps
+        for claim in deps.claims.list():
+            group = deps.groups.get(claim.spec.request.group, claim.namespace)
+            if claim.wants_machine and not is_candidate(claim, group):
+                with suppress(NotFoundError):
+                    deps.claim_status.clear_idle(claim)
 
     def _wait_for_pods(self) -> Result:
         deps = self._deps
@@ -128,7 +146,7 @@ class IdleReconciler:
             | {CoreNode: deps.client.list(CoreNode).items}
         )
         now = deps.clock.now()
-        plan = plan_releases(view, deps.protection, now)
+        plan = plan_releases(view, deps.protection, deps.settings, now)
         confirmed = next((entry for entry in plan if entry.claim.uid == candidate.claim.uid), None)
         if confirmed is None or not confirmed.is_due(now):
             return False
@@ -168,7 +186,7 @@ def _find_requester(deps: ControllerDependencies, snapshot: SlotSnapshot, *, unc
     except IncompleteListError:
         return _UNKNOWN_PODS
     needy = usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot))
-    return f"pod {needy[0].pod.key}"[:_MAX_REQUESTER_LENGTH] if needy else ""
+    return needy[0].pod.requester if needy else ""
 
 
 def _with_current_pods(deps: ControllerDependencies, view: ClusterView, node_name: str) -> ClusterView:
@@ -191,8 +209,8 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     if deps.options.dry_run:
         return
 
-    def requests(_obj: KubeObject) -> list[Request]:
-        return [_REQUEST] if deps.workloads.is_running else []
+    def requests(obj: KubeObject) -> list[Request]:
+        return [_REQUEST] if deps.workloads.is_running or isinstance(obj, Group) else []
 
     reconciler = IdleReconciler(deps)
     builder = ControllerBuilder(manager, "idle").watches(CoreNode, requests, in_informer_thread=True)

@@ -18,6 +18,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason, WakeOnDemandStatus
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
+from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import WakeRecord, template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
@@ -51,6 +52,7 @@ log = structlog.get_logger(__name__)
 
 _REQUEST: Final = Request("", "all-pools")
 _SYNC_POLL_SECONDS: Final = 0.1
+_NOT_READY_EVENT_SECONDS: Final = 3600.0
 _MAX_EVENTS_PER_BATCH: Final = 10
 """Keeps a flood of pending pods from filling the event queue, which all controllers share."""
 _WATCHING: Final = new_condition(GroupCondition.WAKE_ON_DEMAND_READY, True, "Watching")
@@ -144,6 +146,10 @@ class WakeReconciler:
         message = f"no machine is woken or released, because {kind.resource.plural} cannot be watched: {error}. {fix}"
         reason = "WatchDenied" if is_denied else "WatchFailed"
         self._write_status(new_condition(GroupCondition.WAKE_ON_DEMAND_READY, False, reason, message), None)
+        for group in filter(_needs_workloads, deps.groups.list()):
+            deps.recorder.event(
+                group, "Warning", events.NOT_READY, message, dedupe=(reason,), dedupe_window=_NOT_READY_EVENT_SECONDS
+            )
         return Result(requeue_after=deps.settings.requeue_delay)
 
     def _store_records(self, view: ClusterView, records: Mapping[str, WakeRecord]) -> None:
@@ -231,7 +237,7 @@ class WakeReconciler:
                     "conditions": [entry.to_json() for entry in conditions],
                 }
                 with suppress(NotFoundError):
-                    deps.client.patch_status(group, patch, resource_version=group.metadata.resource_version)
+                    write_group_status(deps, group, patch)
 
 
 def _needs_workloads(obj: KubeObject) -> bool:

@@ -5,3 +5,4 @@ from typing import Final
 WAKING_MACHINE: Final = "WakingMachine"
 NO_MACHINE_TO_WAKE: Final = "NoMachineToWake"
 WAKE_BACKOFF: Final = "WakeBackoff"
+NOT_READY: Final = "WakeOnDemandNotReady"

@@ -8,20 +8,23 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.meta import format_time
+from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.demand.backoff import settled_at
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.fit import why_unfit
 from homelab_autoscaler.demand.rooms import current_rooms
 from homelab_autoscaler.demand.usage import Usage, is_lasting, is_workload
 from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.slot.freeze import find_active_freeze
 
 if TYPE_CHECKING:
@@ -33,6 +36,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.pods import PodSummary
     from homelab_autoscaler.demand.usage import NeedyPod
+    from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
 
 NOT_NEEDED: Final = "NotNeeded"
@@ -42,8 +46,6 @@ PODS_UNKNOWN: Final = new_condition(
     ClaimCondition.IDLE, False, "PodsUnknown", "the operator cannot read the pods. See the conditions of the Group"
 )
 _MAX_LISTED_PODS: Final = 3
-_SCHEDULING_WAIT: Final = timedelta(minutes=2)
-"""How long pending pods may take to use a machine that has become ready, for example until a GPU is registered."""
 _TURN_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
@@ -122,13 +124,18 @@ def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
 
 
 def plan_releases(
-    view: ClusterView, protection: NodeProtection, now: datetime, seen_pods: Iterable[PodSummary] = ()
+    view: ClusterView,
+    protection: NodeProtection,
+    settings: Settings,
+    now: datetime,
+    seen_pods: Iterable[PodSummary] = (),
 ) -> list[Candidate]:
     """Return all candidates in the order of their release. Release only the first one that is due, and plan again.
 
     Args:
         view: The cluster.
         protection: Decides which nodes must stay on.
+        settings: The operator's timeouts.
         now: The current time.
         seen_pods: Pods that have run since the last plan. Those that are no longer in the view restart the timer.
     """
@@ -152,7 +159,13 @@ def plan_releases(
         pool = candidate.group.namespace, candidate.group.name
         blocker, until = "", None
         if not candidate.needy:
-            blocker, until = next(_find_blockers(view, candidate, sizes[pool], protection, now), ("", None))
+            blockers = chain(
+                _find_blockers(view, candidate, sizes[pool], protection, now),
+                _frequent_boots(candidate, settings, now),
+                _waiting_pods(view, candidate, settings, now) if now >= candidate.due_at else (),
+                _earlier_releases(view, candidate, now) if now >= candidate.due_at else (),
+            )
+            blocker, until = next(blockers, ("", None))
             sizes[pool] -= not blocker
         plan.append(replace(candidate, blocker=blocker, blocked_until=until))
     return plan
@@ -201,17 +214,29 @@ def _find_blockers(
         yield f"node {name} is cordoned, so it is not released before {format_time(until)}", until
     if pool_size <= group.spec.min_size:
         yield f"spec.minSize of pool {group.name} is {group.spec.min_size}", None
-    if now >= candidate.due_at:
-        yield from _waiting_pods(view, candidate, now)
-        yield from _earlier_releases(view, candidate, now)
 
 
-def _waiting_pods(view: ClusterView, candidate: Candidate, now: datetime) -> Iterator[tuple[str, datetime]]:
+def _frequent_boots(candidate: Candidate, settings: Settings, now: datetime) -> Iterator[tuple[str, datetime]]:
+    """Extend the idle timeout of a machine that boots at least half as often as the flapping limit allows.
+
+    This limits the power cycles that pods can cause, whatever their templates and namespaces are. It keeps the machine
+    on instead of off, so that one tenant cannot use it to block the others.
+    """
+    count, window = settings.flapping_limit, timedelta(seconds=2 * settings.flapping_window)
+    until = candidate.idle_since + timedelta(seconds=settings.flapping_pause)
+    if has_booted_often(candidate.slot.status, count, window) and max(now, candidate.due_at) < until:
+        cause = f"it has booted {count} times within {format_duration(window)}"
+        yield f"{cause}, so it is not released before {format_time(until)}", until
+
+
+def _waiting_pods(
+    view: ClusterView, candidate: Candidate, settings: Settings, now: datetime
+) -> Iterator[tuple[str, datetime]]:
     """Yield the pending pods that the scheduler may be about to place on the machine.
 
     If the machine has been ready for a while, the scheduler has rejected it for every other unschedulable pod.
     """
-    node, until = view.node_of(candidate.slot), (candidate.claim.status.ready_at or now) + _SCHEDULING_WAIT
+    node, until = view.node_of(candidate.slot), settled_at(candidate.claim, settings) or now
     if node is None:
         return
     room = current_rooms([node], view.pods_on(node.name))[node.name]

@@ -31,6 +31,7 @@ from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
 if TYPE_CHECKING:
@@ -154,7 +155,7 @@ class WakePlanner:
             request = ClaimRequest(
                 WAKE_ON_DEMAND,
                 entry.group.spec.max_node_provision_time,
-                requested_by=f"pod {pods[0].key}",
+                requested_by=pods[0].requester,
                 annotations={names.ANNOTATION_WAKE_TEMPLATES: list_templates(pods)},
             )
             plan.wakes.append(Wake(entry.slot, request.succeeding(self._view.claims_of(entry.slot)), pods))
@@ -275,10 +276,15 @@ class WakePlanner:
         )
         if entry.claim is None:
             return replace(machine, cost=self._cost(entry), obstacle=entry.obstacle)
-        return replace(machine, is_requested=True, obstacle=self._why_no_room(entry.claim, node))
+        return replace(machine, is_requested=True, obstacle=self._why_no_room(entry.claim, entry.group, node))
 
-    def _why_no_room(self, claim: NodeClaim, node: CoreNode | None) -> str:
+    def _why_no_room(self, claim: NodeClaim, group: Group, node: CoreNode | None) -> str:
         """Return why pending pods should not wait for a machine that is already requested, or ""."""
+        if not claim.committed and observed_power(node) is not PowerState.ON:
+            if cut := find_power_cut(group):
+                return f"is unavailable, because {cut.message}"
+            if reason := self._why_frozen(group):
+                return reason
         if claim.phase is not ClaimPhase.READY:
             if source_of(claim).never_powers_on:
                 return "is waiting to be powered on manually"
@@ -322,14 +328,18 @@ class WakePlanner:
             return "is in a pool without spec.wakeOnDemand"
         if group.deleting:
             return "is in a pool that is being deleted"
-        if not inputs.reclaimed and (freeze := find_active_freeze(group, now)):
-            self._recheck(freeze.until)
-            return "is in a frozen pool"
+        if not inputs.reclaimed and (reason := self._why_frozen(group)):
+            return reason
         for obstacle in find_obstacles(inputs, now, self._settings):
             if not (is_running and obstacle.kind in IGNORED_IN_TAKEOVER):
                 self._recheck(exhaustion_ends_at(slot, now, self._settings))
                 return _OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}")
         return self._find_wait(slot, is_running=is_running)
+
+    def _why_frozen(self, group: Group) -> str:
+        freeze = find_active_freeze(group, self._now)
+        self._recheck(freeze.until if freeze else None)
+        return "is in a frozen pool" if freeze else ""
 
     def _find_wait(self, slot: Node, *, is_running: bool) -> str:
         """Return why a free slot has to wait for its schedule or after a failure, or ""."""

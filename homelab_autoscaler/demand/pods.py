@@ -31,6 +31,7 @@ _USED_ANNOTATIONS: Final = (
     names.ANNOTATION_WAKE_SLOT,
 )
 _MAX_TEXT_LENGTH: Final = 512
+_MAX_REQUESTER_LENGTH: Final = 256
 _END_PHASES: Final = frozenset({"Succeeded", "Failed"})
 _NO_FIELDS: Final[set[str]] = set()
 """A shared `model_fields_set`. A separate one for each model would take 1 KiB of each summary."""
@@ -105,6 +106,11 @@ class PodSummary(_Summary):
     def key(self) -> str:
         """`namespace/name`."""
         return f"{self.namespace}/{self.name}"
+
+    @property
+    def requester(self) -> str:
+        """The pod as a claim's `spec.requestedBy`, which is too short for the longest pod names."""
+        return abbreviate(f"pod {self.key}", _MAX_REQUESTER_LENGTH)
 
     @property
     def ended(self) -> bool:

@@ -12,6 +12,7 @@ from homelab_api.core import CoreNode
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.fit import why_uncertain
 from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.demand.rooms import current_rooms
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.fit import Room
     from homelab_autoscaler.demand.needs import Needs
+    from homelab_autoscaler.demand.selectors import Term
 
 _MIN_STAY: Final = timedelta(hours=1)
 """Pods are not moved to a machine whose claim expires sooner than this."""
@@ -66,13 +68,13 @@ class Usage:
     def find_needy(self, slot: Node, pods: Iterable[PodSummary]) -> list[NeedyPod]:
         """Return those of the pods that cannot be moved off the slot's machine together, oldest first."""
         pods = list(pods)
-        moved = MovedPods.read(slot)
+        releases = self._releases_before(slot) if pods else []
         budgets = {pod.uid: self._budgets_of(pod) for pod in pods}
         evictions = Counter(budget.uid for entries in budgets.values() for budget in entries)
         needy, evictable = [], []
         for pod in pods:
             reason = _why_not_evictable(pod) or _why_budget_blocks(budgets[pod.uid], evictions)
-            if not reason and moved is not None and moved.came_back(pod, self.now):
+            if not reason and any(record.is_replaced_by(pod, self.now) for record in releases):
                 reason = "came back after the last attempt to move it"
             if reason:
                 needy.append(NeedyPod(pod, reason))
@@ -81,6 +83,23 @@ class Usage:
         if evictable:
             needy += self._find_unplaced(evictable, slot.spec.kubernetes_node_name)
         return sorted(needy, key=lambda entry: (entry.pod.metadata.creation_timestamp or _NEVER, entry.pod.key))
+
+    def _releases_before(self, slot: Node) -> list[MovedPods]:
+        """Return the records of the releases whose pods were not meant to end up on this machine.
+
+        These are its own last release, and the releases of other machines after which this one was requested.
+        """
+        claims = (claim for claim in self.view.claims_of(slot) if claim.active)
+        requested_at = max(filter(None, (claim.metadata.creation_timestamp for claim in claims)), default=None)
+        return [
+            record
+            for key, record in self._releases.items()
+            if key == key_of(slot) or (requested_at is not None and record.at <= requested_at)
+        ]
+
+    @cached_property
+    def _releases(self) -> dict[str, MovedPods]:
+        return {key_of(slot): record for slot in self.view.all(Node) if (record := MovedPods.read(slot))}
 
     def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[NeedyPod]:
         """Place the pods on the other nodes, largest first, and yield those that are left over."""
@@ -116,17 +135,17 @@ class Usage:
         return any(is_lasting(claim, self.now) for claim in inputs.claims)
 
     def _budgets_of(self, pod: PodSummary) -> list[PodDisruptionBudget]:
-        return [
-            budget
-            for budget in self._budgets_by_namespace.get(pod.namespace, ())
-            if budget.spec.selector is not None and matches(label_term(budget.spec.selector), pod.metadata.labels)
-        ]
+        budgets = self._budgets_by_namespace.get(pod.namespace, ())
+        return [budget for selector, budget in budgets if matches(selector, pod.metadata.labels)]
 
     @cached_property
-    def _budgets_by_namespace(self) -> dict[str, list[PodDisruptionBudget]]:
-        budgets = defaultdict(list)
+    def _budgets_by_namespace(self) -> dict[str, list[tuple[Term, PodDisruptionBudget]]]:
+        budgets: dict[str, list[tuple[Term, PodDisruptionBudget]]] = defaultdict(list)
         for budget in self.view.all(PodDisruptionBudget):
-            budgets[budget.namespace].append(budget)
+            if budget.unreadable_reason:  # It may cover any pod of its namespace.
+                budgets[budget.namespace].append(((), budget))
+            elif budget.spec.selector is not None:
+                budgets[budget.namespace].append((label_term(budget.spec.selector), budget))
         return budgets
 
 

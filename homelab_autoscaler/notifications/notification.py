@@ -15,6 +15,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import GroupCondition, SlotCondition
 from homelab_autoscaler.claim.lookup import related_slot_name
 from homelab_autoscaler.claim.status import WARNING_CONDITIONS
+from homelab_autoscaler.demand import events as demand
 from homelab_autoscaler.lifecycle.events import CERTIFICATE_EXPIRING, MACHINE_RECLAIMED, POWER_MISMATCH
 from homelab_autoscaler.ups import events as ups
 
@@ -34,7 +35,7 @@ DEDUPE_SECONDS_BY_REASON: Final[dict[str, float]] = {
     # Each change of state has one event. A long period would hide a second power cut.
     **dict.fromkeys((ups.ON_BATTERY, ups.SHEDDING, ups.POWER_RESTORED, ups.RESUMED, ups.BLOCKED), 60.0),
     ups.UNREACHABLE: _HOUR,
-    SlotCondition.MAINTENANCE_BOOT_FAILED: 6 * _HOUR,
+    **dict.fromkeys((SlotCondition.MAINTENANCE_BOOT_FAILED, demand.WAKE_BACKOFF, demand.NOT_READY), 6 * _HOUR),
 }
 """The event reasons that cause a notification, each with the seconds for which duplicates are suppressed."""
 _MAX_SUMMARY_TITLES: Final = 10

@@ -187,6 +187,12 @@ def last_running_at(status: SlotStatus) -> datetime | None:
     return status.last_startup_time if shutdown_at < last.finished_at + _FAILED_BOOT_SHUTDOWN_TIME else shutdown_at
 
 
+def has_booted_often(status: SlotStatus, times: int, window: timedelta) -> bool:
+    """Return whether the machine's last boots, `times` in number, lie within `window` of each other."""
+    boots = status.recent_activations[-times:]
+    return len(boots) == times and boots[-1] - boots[0] <= window
+
+
 def _activation_fields(status: SlotStatus, activations: list[datetime]) -> JsonObject:
     fields: JsonObject = {}
     if activations != status.recent_activations:

@@ -1,7 +1,7 @@
 """The slot annotation that records which workloads an idle release expected to move to other nodes.
 
-If such a workload gets a new pod on the same machine, the expectation was wrong. That pod then keeps the machine on,
-so that the release and the wake do not repeat after every idle timeout.
+If such a workload gets a new pod on the same machine, or on one that was requested afterwards, the expectation was
+wrong. That pod then keeps its machine on, so that the release and the wake do not repeat after every idle timeout.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 _MAX_OWNERS: Final = 110
 """The default number of pods on a node."""
 _MAX_UID_LENGTH: Final = 36
-_REPLACEMENT_WINDOW: Final = timedelta(minutes=2)
-"""A pod that is created this soon after the release counts as the replacement of an evicted pod."""
+_REPLACEMENT_WINDOW: Final = timedelta(minutes=10)
+"""A pod that is created this soon after the release counts as a replacement. A StatefulSet waits for the old pod."""
 _MEMORY: Final = timedelta(hours=24)
 """How long a pod that came back keeps the machine on. After that, the operator tries to move it again."""
 
@@ -59,8 +59,8 @@ class MovedPods:
         """Return the annotation value."""
         return json.dumps({"at": format_time(self.at), "owners": self.owner_uids})
 
-    def came_back(self, pod: KubeObject, now: datetime) -> bool:
-        """Return whether this pod on the slot's machine replaces one that the release evicted."""
+    def is_replaced_by(self, pod: KubeObject, now: datetime) -> bool:
+        """Return whether the pod replaces one that the release evicted within the last day."""
         created_at = pod.metadata.creation_timestamp
         is_replacement = created_at is not None and self.at <= created_at <= self.at + _REPLACEMENT_WINDOW
         return is_replacement and now < self.at + _MEMORY and _owner_uid(pod) in self.owner_uids

@@ -315,6 +315,17 @@ def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cl
     expect_release_after(cluster, 600)
 
 
+@pytest.mark.requirement("IDLE-3")
+@pytest.mark.parametrize("meanwhile", [{"pods": "Pinned"}, pytest.param(None, marks=pytest.mark.slow)])
+def test_timer_starts_again_when_a_claim_returns_to_wake_on_demand(cluster, meanwhile):
+    claim = boot(cluster, "m", call=Call.INCREASE_SIZE)
+    cluster.apply_group(wakeOnDemand=meanwhile)
+    cluster.run(TIMEOUT)
+    assert cluster.refetch(claim).condition("Idle") is None
+    cluster.apply_group(wakeOnDemand={"pods": "All", "idleTimeout": f"{TIMEOUT}s"})
+    expect_release_after(cluster, TIMEOUT)
+
+
 @pytest.mark.requirement("IDLE-13")
 @pytest.mark.slow
 def test_machine_stays_on_while_pods_cannot_be_read(cluster):

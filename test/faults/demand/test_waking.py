@@ -142,6 +142,23 @@ def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluste
     assert requested(cluster) == ["m"]
 
 
+def test_pod_does_not_wait_for_a_claim_that_a_freeze_keeps_from_starting(cluster):
+    add_pool(cluster, "a")
+    add_pool(cluster, "b", group="other")
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T19:00:00Z"})
+    cluster.create_manual_claim("waiting", "a")
+    add_pod(cluster)
+    cluster.run(3)
+    assert requested(cluster) == ["a", "b"]
+
+
+def test_pod_with_the_longest_name_wakes_a_machine(cluster):
+    add_pool(cluster)
+    add_pod(cluster, "p" * 253)
+    cluster.run(2)
+    assert requested(cluster) == ["m"]
+
+
 def test_failed_boot_moves_on_to_another_machine(cluster):
     add_pool(cluster, "ab")
     cluster.set_power_script("on", "a", commands_sent=0, code=1)
@@ -205,6 +222,7 @@ def test_denied_watch_is_reported_and_wakes_nothing_until_it_works(cluster):
     cluster.run(5)
     conditions = {entry.type: entry.reason for entry in cluster.get(Group, "pool").status.conditions}
     assert (conditions["WakeOnDemandReady"], cluster.claims()) == ("WatchDenied", [])
+    assert cluster.reasons("pool").count("WakeOnDemandNotReady") == 1
     cluster.run(15)
     assert requested(cluster) == ["m"]
     assert cluster.condition(cluster.get(Group, "pool"), "WakeOnDemandReady")
@@ -257,3 +275,18 @@ def test_changing_templates_back_off_their_namespace_and_no_other(cluster):
     add_pod(cluster, "p", "other")
     cluster.run(3)
     assert requested(cluster) == ["m"]
+
+
+@pytest.mark.requirement("IDLE-17")
+@pytest.mark.exhaustive
+def test_pods_from_ever_new_namespaces_stop_power_cycling_a_machine(cluster):
+    add_pool(cluster)
+    for number in range(9):
+        cluster.create_namespace(f"tenant-{number}")
+        metadata = {"annotations": {RUN_SECONDS: "5"}}
+        add_pod(cluster, "p", f"tenant-{number}", restartPolicy="Never", metadata=metadata)
+        cluster.run(60)
+        assert pod_phase(cluster, "p", f"tenant-{number}") != "Pending"
+        cluster.run(14 * 60)
+    assert cluster.commands() == ["on", "off"] * 5 + ["on"]
+    wait_until_off(cluster)

@@ -83,6 +83,7 @@ SINGLE_READER_STATUS_FIELDS = {
     "phase": "the ScheduledMachine controller emits an event when its phase changes",
     "power_state": "the status writer uses it for compare-and-set",
     "target": "the Group controller writes it only when it changes",
+    "wake_on_demand": "the wake controller writes it only when it changes",
 }
 
 READABLE_CONDITIONS = {
@@ -103,6 +104,7 @@ READABLE_CONDITIONS = {
         "the writer checks whether it has already reported the condition",
     ),
     "AUTOSCALER_CONNECTED": "a new leader keeps what the previous leader reported",
+    "IDLE": "stores the idle timer, which must survive a restart",
     "INVALID_SLOT": "computed in the same reconcile, not read from the API server",
     "LOCKED": "selects the reason of a claim that missed its deadline",
     "MACHINE_OBSERVED_OFF": "stores when the kubelet heartbeat stopped",

@@ -9,10 +9,12 @@ from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
+from homelab_api.partial import from_stored_json
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.demand.cluster import ClusterView
 from homelab_autoscaler.demand.idle import plan_releases
 from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.node_protection import NodeProtection
 
@@ -75,6 +77,11 @@ def pdb(allowed, name="pdb", app="web", metadata=None):
     return make(PodDisruptionBudget, name, metadata, spec=spec, status={"disruptionsAllowed": allowed})
 
 
+def unreadable_pdb():
+    body = {"metadata": {"name": "pdb", "namespace": "lab"}, "spec": {"selector": "invalid"}}
+    return from_stored_json(PodDisruptionBudget, body)
+
+
 def local_volume():
     terms = [{"matchExpressions": [{"key": names.LABEL_HOSTNAME, "operator": "In", "values": ["m"]}]}]
     bound = {"annotations": {"pv.kubernetes.io/bind-completed": "yes"}}
@@ -97,12 +104,22 @@ def plan(*objects):
     for obj in (*defaults, *objects):
         by_kind[type(obj)][obj.name] = obj
     view = ClusterView({kind: list(entries.values()) for kind, entries in by_kind.items()})
-    return {entry.slot.name: entry for entry in plan_releases(view, NodeProtection(), NOW)}
+    return {entry.slot.name: entry for entry in plan_releases(view, NodeProtection(), Settings(), NOW)}
 
 
-def moved(minutes):
+def moved(minutes, name="m"):
     record = MovedPods.of([pod()], NOW - timedelta(minutes=minutes))
-    return slot("m", annotations={names.ANNOTATION_MOVED_PODS: record.serialize()})
+    return slot(name, annotations={names.ANNOTATION_MOVED_PODS: record.serialize()})
+
+
+def requested(minutes):
+    return claim("m", metadata={"creationTimestamp": ago(minutes)})
+
+
+def booted(times, every):
+    activations = [NOW - timedelta(minutes=90 + every * number) for number in reversed(range(times))]
+    machine = slot("m")
+    return machine.model_copy(update={"status": machine.status.model_copy(update={"recent_activations": activations})})
 
 
 RELEASED = {
@@ -119,9 +136,13 @@ RELEASED = {
     "other machine stays on": [pod(), slot("other"), claim("other", "Manual")],
     "pod that is older than the last release": [pod(), moved(20)],
     "pod that came back long ago": [pod(metadata={"creationTimestamp": ago(1500)}), moved(1500)],
+    "pod that was moved here from another machine": [pod(), moved(31, "off"), requested(90)],
+    "five frequent boots": [booted(5, every=15), claim("m", idle_minutes=10)],
+    "half-hourly boots": [booted(20, every=30), claim("m", idle_minutes=10)],
+    "frequent boots, and idle for long": [booted(6, every=15), claim("m", idle_minutes=30)],
     "invalid record of moved pods": [pod(), slot("m", annotations={names.ANNOTATION_MOVED_PODS: '{"owners":[{}]}'})],
     "pending pod that the scheduler does not place": [pending()],
-    "pending pod that does not fit": [pending(cpu="5"), claim("m", ready_minutes=1)],
+    "pending pod that does not fit": [pending(cpu="5"), claim("m", ready_minutes=0.5)],
     "cordoned for a day": [node("m", unschedulable=True), claim("m", idle_minutes=1441)],
     "earlier release is stuck": [released("other", 6)],
 }
@@ -136,6 +157,7 @@ KEPT = {
     "local volume": (local_volume(), NO_ROOM),
     "PDB that allows too few evictions": ([pod("a"), pod("b"), pdb(1)], 'PodDisruptionBudget "pdb"'),
     "PDB with an old status": ([pod(), pdb(1, metadata={"generation": 2})], "PodDisruptionBudget"),
+    "PDB that cannot be read": ([pod(), unreadable_pdb()], "PodDisruptionBudget"),
     "two PDBs": ([pod(), pdb(1), pdb(1, "second")], "several PodDisruptionBudgets"),
     "pods that fit only one by one": ([pod("a", cpu="3"), pod("b", cpu="2")], f"pod lab/b {NO_ROOM}"),
     "other node is full": ([pod(), pod("db", on="other", cpu="3500m")], NO_ROOM),
@@ -171,7 +193,9 @@ KEPT = {
         NO_ROOM,
     ),
     "pod that came back": ([pod(), moved(31)], "came back"),
-    "pending pod after the boot": ([pending(), claim("m", ready_minutes=1)], "pending pod lab/web"),
+    "pod that woke this machine after another one's release": ([pod(), moved(35, "off"), requested(30)], "came back"),
+    "frequent boots": ([booted(6, every=20), claim("m", idle_minutes=29)], "booted 6 times within 2h"),
+    "pending pod after the boot": ([pending(), claim("m", ready_minutes=0.5)], "pending pod lab/web"),
     "nominated pod": ([pending("m", cpu="5")], "pending pod lab/web"),
     "cordoned": ([node("m", unschedulable=True)], "node m is cordoned"),
     "control plane": ([node("m", metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})], "control plane"),
