@@ -16,6 +16,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.demand import WakeOnDemand
+from homelab_autoscaler.claim.ranking import hourly_rate
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import settled_at
@@ -147,8 +148,9 @@ def plan_releases(
             if group is not None and not slot.deleting and is_candidate(claim, group):
                 evicted, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
                 candidates.append(Candidate(slot, group, claim, evicted, usage.find_needy(slot, evicted), since))
-    # Of the machines that are due, the empty ones go first, so that no pod is moved twice.
-    candidates.sort(key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
+    # The last ones stay on for `minSize`: the cheapest, and then the oldest. A wasted boot must not replace them.
+    candidates.sort(key=lambda entry: (hourly_rate(entry.slot), entry.claim.status.ready_at or now, key_of(entry.slot)))
+    candidates.reverse()
     sizes = Counter(
         (slot.namespace, slot.group)
         for slot in view.all(Node)
@@ -168,7 +170,8 @@ def plan_releases(
             blocker, until = next(blockers, ("", None))
             sizes[pool] -= not blocker
         plan.append(replace(candidate, blocker=blocker, blocked_until=until))
-    return plan
+    # Of the machines that are due, the empty ones go first, so that no pod is moved twice.
+    return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
 
 
 def _timeout(group: Group) -> timedelta:

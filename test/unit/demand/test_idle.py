@@ -228,6 +228,12 @@ def test_empty_machine_goes_before_one_whose_pods_would_move_to_it():
     assert list(plan(pod(), slot("other"), claim("other", idle_minutes=20))) == ["other", "m"]
 
 
+def test_unused_machine_does_not_replace_the_one_that_runs_for_min_size():
+    pool = make(Group, "pool", spec={"wakeOnDemand": {}, "minSize": 1})
+    candidates = plan(pool, slot("other"), claim("other", idle_minutes=1, ready_minutes=1))
+    assert {name: "minSize" in entry.blocker for name, entry in candidates.items()} == {"m": True, "other": False}
+
+
 def test_message_stays_the_same_when_further_pods_arrive():
     pods = [pod(f"task-{9 - age}", owner="", metadata={"creationTimestamp": ago(9 - age)}) for age in range(6)]
     assert plan(*pods[:4])["m"].condition == plan(*pods)["m"].condition
