@@ -200,7 +200,7 @@ test-chart: real-server helm $(INSTALLED)-chart ## Test the Helm charts on the s
 		$(if $(CI),-m 'chart and not exhaustive')
 
 .PHONY: test-security
-test-security: real-server ## Test what each actor of the threat model can do, on a real API server (needs micromamba)
+test-security: real-server servers ## Test what each actor of the threat model can do, on a real API server (needs root and micromamba)
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security \
 		$(if $(CI),--suite=short) $(ARGS)
 

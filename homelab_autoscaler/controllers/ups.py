@@ -8,15 +8,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import merge_conditions, without_conditions
-from homelab_api.v2alpha1 import Group, UpsStatus
+from homelab_api.v2alpha1 import Group, UpsState, UpsStatus
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.group import write_group_status
+from homelab_autoscaler.controllers.slot.maintenance import read_pool
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.ups.reading import FailureReason, ReadFailure
 from homelab_autoscaler.ups.report import CONDITION_TYPES, ups_conditions, ups_events
+from homelab_autoscaler.ups.shedding import has_lost_ready_machine
 from homelab_autoscaler.ups.state import next_status, resumes_at, sheds_at
 
 if TYPE_CHECKING:
@@ -48,7 +50,9 @@ class UpsReconciler:
         if result is None:
             return Result(requeue_after=deps.settings.retry_interval)
         now = deps.clock.now()
-        status = next_status(group, result, now)
+        is_on_battery = group.status.ups is not None and group.status.ups.state is UpsState.ON_BATTERY
+        has_lost_machine = is_on_battery and any(map(has_lost_ready_machine, read_pool(deps, group)))
+        status = next_status(group, result, now, has_lost_machine=has_lost_machine)
         updated = _with_status(group, ups=status)
         changes = ups_conditions(updated, result, find_active_freeze(group, now, dry_run=deps.options.dry_run))
         updated = _with_status(updated, conditions=merge_conditions(group.status.conditions, changes, now))

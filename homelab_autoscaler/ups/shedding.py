@@ -38,10 +38,25 @@ def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: Operator
     cut, claim = snapshot.power_cut, snapshot.owning_claim
     if cut is None or not snapshot.is_shed or claim is None or not claim.wants_machine:
         return None
-    if cut.state is UpsState.RECOVERING and not (claim.phase is ClaimPhase.READY and snapshot.heartbeat_lost):
+    if cut.state is UpsState.RECOVERING and not _may_have_lost_power(snapshot):
         return None
     inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, operator, claim.uid)
     return None if any(guard(inputs) for guard in _KEEP_CLAIM_GUARDS) else claim
+
+
+def _may_have_lost_power(snapshot: SlotSnapshot) -> bool:
+    """Return whether a requested machine has no running kubelet, although it was ready or was powered on."""
+    claim = snapshot.owning_claim
+    if claim is None or not claim.wants_machine or snapshot.is_kubelet_running:
+        return False
+    return bool(snapshot.heartbeat_lost) if claim.phase is ClaimPhase.READY else bool(claim.status.power_requested_at)
+
+
+def has_lost_ready_machine(snapshot: SlotSnapshot) -> bool:
+    """Return whether the slot has a ready claim, and its kubelet no longer reports."""
+    claim = snapshot.owning_claim
+    is_ready = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
+    return is_ready and not snapshot.is_kubelet_running
 
 
 def wanted_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedRecord | None:

@@ -22,8 +22,13 @@ _CHARGE_STEP: Final = 5
 """On mains power, a smaller change of the charge is not worth a status write."""
 
 
-def next_status(group: Group, result: Reading | ReadFailure, now: datetime) -> UpsStatus:
-    """Return the `status.ups` that follows from the latest result. The Group must have `spec.ups`."""
+def next_status(
+    group: Group, result: Reading | ReadFailure, now: datetime, *, has_lost_machine: bool = False
+) -> UpsStatus:
+    """Return the `status.ups` that follows from the latest result. The Group must have `spec.ups`.
+
+    `has_lost_machine` means that a machine of the pool may have lost power while the pool was on battery.
+    """
     spec, now = group.spec.ups, now.replace(microsecond=0)
     assert spec is not None
     status = group.status.ups or UpsStatus()
@@ -34,6 +39,9 @@ def next_status(group: Group, result: Reading | ReadFailure, now: datetime) -> U
         if _is_resume_requested(group):
             return _enter(status, UpsState.UNKNOWN, now)
         return _enter(status, UpsState.SHEDDING, now) if _has_passed(sheds_at(spec, status), now) else status
+    # The battery may have run out while the operator was down. The pool then has to recover as if it had been shed.
+    if _has_passed(sheds_at(spec, status), now) or (has_lost_machine and not result.on_battery):
+        status = _enter(status, UpsState.SHEDDING, now)
     status = _enter(status, _state_for(spec, status.state, result), now)
     if _has_passed(sheds_at(spec, status), now):
         status = _enter(status, UpsState.SHEDDING, now)

@@ -21,6 +21,7 @@ from homelab_api.v2alpha1 import (
     Reason,
     ReclaimCondition,
     SlotCondition,
+    UpsState,
 )
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
@@ -40,6 +41,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     claim_drain_timeout,
     current_drain_start,
     effective_drain_spec,
+    shed_drain_timeout,
 )
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -212,6 +214,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
     stays_off = f"It stays off until {describe_requesters(snapshot.group)} claims it."
     powers_on = "The operator powers it on."
+    is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
     if snapshot.slot.spec.paused:
         stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
     elif find_power_cut(snapshot.group):
@@ -241,7 +244,11 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
             if is_claimed
             else "It becomes Off when the shutdown is confirmed."
         ),
-        DisplayStatus.KEPT_ON: "The operator drains it and powers it off as soon as nothing blocks the shutdown.",
+        DisplayStatus.KEPT_ON: (
+            "It stays on until the pool resumes, and is then powered off unless it is requested."
+            if is_recovering
+            else "The operator drains it and powers it off as soon as nothing blocks the shutdown."
+        ),
         DisplayStatus.RECLAIMED: "The operator does not power it on or off until it is returned.",
         DisplayStatus.UNMANAGED: "The operator does not power it on or off until you correct the configuration.",
         DisplayStatus.UNKNOWN: "Its power state stays unknown until its node is Ready or a shutdown succeeds.",
@@ -286,6 +293,8 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
     if status is DisplayStatus.DRAINING and drain_start and not snapshot.is_recorded_as_owners:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
+        if shed_drain_timeout(snapshot) is not None:
+            field = "ups.drainTimeout of the pool"
         limit = f"{field}, {format_duration(drain_spec.timeout)}"
         if (until := drain_start + drain_spec.timeout) > snapshot.now:
             forces = drain_spec.on_timeout is OnDrainTimeout.FORCE

@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
+from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.slot.power_cut import claim_refusal
+from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
@@ -65,6 +67,8 @@ class ClaimValidator:
             FieldCause(path, f"Invalid value: {text}", "FieldValueInvalid")
             for path, text in invalid_claim_fields(claim)
         ]
+        if not causes and self._discards_shed_claim(claim):
+            return allow()
         causes += [*self._validate_slot(claim), *self._validate_expiry(claim)]
         if not causes:
             causes += self._validate_schedule(claim)
@@ -79,6 +83,14 @@ class ClaimValidator:
         if causes:
             return reject(causes, warnings)
         return allow(*warnings)
+
+    def _discards_shed_claim(self, claim: NodeClaim) -> bool:
+        """Return whether this is the expired successor with which `unclaim` discards a shed claim."""
+        slot = self._get_slot(claim.namespace, claim.slot_name)
+        record = ShedRecord.read(slot) if slot else None
+        if record is None or claim.predecessor_uid != record.claim_uid or not is_expired(claim, self._now()):
+            return False
+        return not any(other.active for other in self._claims_of_slot(claim.namespace, claim.slot_name))
 
     def _validate_slot(self, claim: NodeClaim) -> Iterable[FieldCause]:
         slot = self._get_slot(claim.namespace, claim.slot_name)

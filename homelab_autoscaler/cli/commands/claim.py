@@ -41,11 +41,12 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.lookup import find_closed_schedule, unreconciled_slots_warning
 from homelab_autoscaler.cli.output.times import format_time_span
 from homelab_autoscaler.cli.settings_flags import read_settings
+from homelab_autoscaler.cli.shed_claim import forget_shed_claim, is_discard_request
 from homelab_autoscaler.cli.time_flags import parse_future_time
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
 from homelab_autoscaler.demand.idle import NEEDED_BY_PODS
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
-from homelab_autoscaler.runtime import ConflictError, ForbiddenError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -278,10 +279,10 @@ def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
 
 def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal | None:
     """Release the claim or the slot's active claim, end the slot's manual request, and print the confirmation."""
-    had_request = _end_manual_request(cluster.client, target) | _forget_shed_claim(cluster.client, target)
+    had_request = _end_manual_request(cluster.client, target) | forget_shed_claim(cluster, target)
     if isinstance(target, Node):
         claims = list_claims_for_slots(cluster.client, target.namespace, {target.name})
-        active = [candidate for candidate in claims if candidate.active]
+        active = [candidate for candidate in claims if candidate.active and not is_discard_request(candidate)]
         if not active:
             if force and _force_unclaimed_drain(cluster.client, target, claims):
                 typer.echo(f"{target.name} will be powered off; pods that cannot be evicted are deleted")
@@ -327,25 +328,6 @@ def _end_manual_request(client: Client, target: NodeClaim | Node) -> bool:
     except NotFoundError:
         return False
     typer.echo(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
-    return True
-
-
-def _forget_shed_claim(client: Client, target: NodeClaim | Node) -> bool:
-    """Remove the record from which a claim would be restored after a power cut. Return whether the slot had one."""
-    try:
-        slot = client.get(Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
-        if names.ANNOTATION_SHED_CLAIM not in slot.metadata.annotations:
-            return False
-        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SHED_CLAIM: None}}})
-        client.patch(Node, slot.name, slot.namespace, patch)
-    except NotFoundError:
-        return False
-    except ForbiddenError as error:
-        raise CommandError(
-            "its claim was shed in a power cut, and discarding it needs permission to patch the slot. Ask a user with "
-            "the role homelab-autoscaler-admin, or run the command again after the pool has resumed."
-        ) from error
-    typer.echo(f"the claim of {slot.name} will not be restored after the power cut")
     return True
 
 

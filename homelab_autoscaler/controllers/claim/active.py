@@ -43,6 +43,7 @@ from homelab_autoscaler.lifecycle.pause import ClaimPause, found_machine_running
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
@@ -90,7 +91,9 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
         deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
     if claim.deleting:
-        return reconcile_deleting(deps, snapshot, claim)
+        # `unclaim` can discard a shed claim through its end reason, so the record has to go before the claim does.
+        is_outdated = ShedRecord.read(snapshot.slot) is not None and record_requests(deps, snapshot).stop
+        return deps.after_requeue_delay(snapshot.now) if is_outdated else reconcile_deleting(deps, snapshot, claim)
     if claim.status.attempt == 0:  # Not assigned yet. The first attempt is 1.
         # A successor's number follows from how its predecessor ends. A manual request is recorded before its claim
         # can start the machine or fail.

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from virtual.ups import BATTERY, MAINS, UNREACHABLE, UPS_SPEC
+from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
@@ -67,6 +67,18 @@ def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
     assert "may start again" in cli("explain", "m")
     document = json.loads(cli("status", "-o", "json"))
     assert (document["pools"][0]["ups"]["state"], document["machines"][0]["shed"]) == ("Recovering", True)
+
+
+def test_drain_names_the_ups_timeout_and_stops_when_power_returns(cluster, cli):
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.create_pod("db")
+    cluster.run(3)
+    cluster.create_pdb("db", {"app": "db"})
+    report(cluster, LOW_BATTERY, 5)
+    assert "(ups.drainTimeout of the pool, 30s)" in cli("explain", "m")
+    report(cluster, MAINS, 10)
+    assert "It stays on until the pool resumes" in cli("explain", "m")
 
 
 def test_freeze_that_blocks_shedding_is_a_warning(cluster, cli):

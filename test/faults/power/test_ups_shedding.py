@@ -16,7 +16,6 @@ from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as claim_commands
-from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import resume_annotation
 
@@ -77,8 +76,8 @@ def unclaim(cluster):
         claim_commands.unclaim(["m"])
 
 
-def cut_power(cluster):
-    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+def cut_power(cluster, name="m"):
+    cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
 
 
 @pytest.mark.requirement("UPS-1", "UPS-3", "UPS-6")
@@ -265,15 +264,27 @@ def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
     assert cluster.condition(group(cluster), "UpsBlocked") is None
 
 
-@pytest.mark.slow
-def test_unclaim_without_permission_to_patch_slot_names_the_fix(cluster):
+@pytest.mark.requirement("UPS-6")
+@pytest.mark.matrix
+@pytest.mark.parametrize("moment", ["off", "draining", "operator down"])
+def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, moment):
     boot(cluster)
-    shed(cluster)
+    protect_pod(cluster)
+    report(cluster, LOW_BATTERY, 10)
+    if moment != "draining":
+        shed(cluster)
+    if moment == "operator down":
+        cluster.kill_operator()
     denial = (403, b'{"kind": "Status", "reason": "Forbidden", "code": 403}')
-    cluster.client.transport.interceptor = lambda method, _: denial if method == "PATCH" else None
-    with pytest.raises(CommandError, match="homelab-autoscaler-admin"):
-        unclaim(cluster)
-    assert has_record(cluster)
+    cluster.client.transport.interceptor = lambda method, path: (
+        denial if method == "PATCH" and "/nodes/" in path else None
+    )
+    unclaim(cluster)
+    cluster.run(30)
+    cluster.ups.report(MAINS)
+    cluster.restart()
+    cluster.run(130)
+    assert (cluster.commands(), has_record(cluster), requesting(cluster)) == (["on", "off"], False, [])
 
 
 def test_dry_run_predicts_shedding(cluster):
@@ -356,6 +367,44 @@ def test_machine_gets_no_needless_power_cycle_after_total_outage(cluster, lost_p
     assert wait_until_ready(cluster, within=100).spec.request.call is Call.MANUAL
     assert cluster.commands()[before:] == ([] if bios == "boots" else ["on"])
     assert cluster.node().spec.unschedulable is not True
+
+
+@pytest.mark.requirement("UPS-5", "UPS-9")
+@pytest.mark.matrix
+@pytest.mark.parametrize("shed_after", ["1m", "1h"])
+@pytest.mark.parametrize("phase", ["ready", "booting"])
+def test_claims_return_if_battery_ran_out_before_shedding(cluster, shed_after, phase):
+    cluster.apply_group(ups={"shedAfter": shed_after})
+    expires_at = (cluster.time.now() + timedelta(hours=3)).replace(microsecond=0)
+    boot(cluster, expires_at=expires_at)
+    cluster.add_machine("n", boot_seconds=30, stop_seconds=1)
+    cluster.create_claim("n", Call.MANUAL, expires_at=expires_at)
+    cluster.run(40 if phase == "ready" else 5)
+    report(cluster, BATTERY)
+    cluster.kill_operator()
+    for name in "mn":
+        cut_power(cluster, name)
+    report(cluster, MAINS, 1000)
+    cluster.start()
+    cluster.run(100)
+    assert not requesting(cluster)
+    wait_until_ready(cluster, 2)
+    assert {(claim.spec.expires_at, claim.status.attempt) for claim in requesting(cluster)} == {(expires_at, 1)}
+    assert not {"ClaimFailed", "MassFailure"} & set(cluster.reasons())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("power", ["up", "off"])
+def test_failing_shutdown_is_retried_with_pauses_and_claim_returns(cluster, power):
+    boot(cluster)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    if power == "off":
+        cut_power(cluster)
+    report(cluster, LOW_BATTERY, 500)
+    jobs = {write.name for write in cluster.writes() if write.resource == "jobs" and "shutdown" in write.name}
+    assert len(jobs) == (5 if power == "up" else 1), "one Job every two minutes, while the machine runs"
+    report(cluster, MAINS)
+    wait_until_ready(cluster, within=400)
 
 
 @pytest.mark.exhaustive

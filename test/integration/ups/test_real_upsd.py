@@ -37,10 +37,10 @@ def credentials(tmp_path):
 
 
 class Rack:
-    """One claimed machine on a UPS. With `kills`, the operator is killed each time that it has reached a state."""
+    """One claimed machine on a UPS. The operator is killed each time that it has reached a state."""
 
-    def __init__(self, harness, upsd, credentials, *, kills):
-        self.harness, self.pool, self._kills = harness, harness.pool, kills
+    def __init__(self, harness, upsd, credentials):
+        self.harness, self.pool = harness, harness.pool
         self._servers = [AllowedServer(upsd.address, credentials)]
         nut = {"address": upsd.address, "name": upsd.name, "secretName": credentials.name}
         self.configure(nut=nut, shedAfter="1h", shedBelowCharge=40, resumeAfter="1s", resumeAboveCharge=60)
@@ -65,12 +65,11 @@ class Rack:
             return status.ups and (status.ups.state, next(iter(reasons), None))
 
         self.pool.until(f"{state} {failure}", lambda: observed() == (state, failure))
-        if self._kills:
-            self._operator.kill()
-            self.pool.release_lease(LEASE_NAME)
-            self._start_operator()
-            self.pool.until("the new operator is idle", lambda: self._operator.is_idle_for(0.2))
-            assert observed() == (state, failure)
+        self._operator.kill()
+        self.pool.release_lease(LEASE_NAME)
+        self._start_operator()
+        self.pool.until("the new operator is idle", lambda: self._operator.is_idle_for(0.2))
+        assert observed() == (state, failure)
 
     def expect_off(self, failure=None):
         self.expect("Shedding", failure)
@@ -87,9 +86,9 @@ class Rack:
 
 
 @pytest.fixture
-def rack(upsd, credentials, tmp_path, request):
+def rack(upsd, credentials, tmp_path):
     with HarnessCluster(tmp_path) as world, SingleMachineHarness(world, tmp_path) as harness:
-        yield Rack(harness, upsd, credentials, kills=getattr(request, "param", True))
+        yield Rack(harness, upsd, credentials)
 
 
 def test_client_reads_each_state_and_failure(upsd, credentials):
@@ -122,7 +121,7 @@ def test_simulated_server_replies_like_upsd(upsd):
         assert ask(simulated.address, *requests) == ask(upsd.address, *requests)
 
 
-@pytest.mark.parametrize("rack", [False, pytest.param(True, marks=pytest.mark.exhaustive)], indirect=True)
+@pytest.mark.exhaustive
 def test_machine_survives_a_flicker_is_shed_on_low_battery_and_returns(rack, upsd):
     upsd.set("OB", 99)
     rack.expect("OnBattery")

@@ -15,7 +15,7 @@ from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from installed.cluster import InstalledCluster
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from pathlib import Path
 
     from homelab_api.meta import JsonObject
@@ -82,13 +82,23 @@ class SecuredCluster(InstalledCluster):
         """Run the operator with its ServiceAccount's token. A process with the same flags is reused."""
         if flags != self._operator_flags:
             self.stop_operator()
-            self._operator.enter_context(self.manager(*flags))
+            self._process = self._operator.enter_context(self.manager(*flags))
             self._operator_flags = flags
 
     def stop_operator(self) -> None:
         """Stop the operator, and with it the webhook, if it is running."""
         self._operator_flags = None
         self._operator.close()
+
+    @contextlib.contextmanager
+    def operator_killed(self) -> Iterator[None]:
+        """Kill the operator with SIGKILL, and start it again with the same flags afterwards."""
+        flags = self._operator_flags or ()
+        self._process.kill()
+        with contextlib.suppress(AssertionError):  # The exit code is not 0.
+            self.stop_operator()
+        yield
+        self.start_operator(*flags)
 
     def actor(
         self, name: str, *roles: str, rules: Sequence[JsonObject] = (), namespace: str = POOLS_NAMESPACE

@@ -73,7 +73,7 @@ TIMELINES = {
         (120, UNREACHABLE, "Shedding"),
     ],
     "unreachable during recovery": [SHED, (10, MAINS, "Recovering"), (9999, UNREACHABLE, "Recovering")],
-    "mains after a long operator outage": [(0, BATTERY, "OnBattery"), (9999, MAINS, "Mains")],
+    "mains after a long operator outage": [(0, BATTERY, "OnBattery"), (9999, MAINS, "Recovering")],
     "clock set back": [(9999, BATTERY, "OnBattery"), (0, BATTERY, "OnBattery"), (120, BATTERY, "Shedding")],
 }
 

@@ -1,0 +1,124 @@
+"""UPS shedding and maintenance wake with the operator's real role and admission policies, and a real `upsd`."""
+
+from contextlib import nullcontext
+
+import pytest
+from devices.upsd import Upsd
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
+from homelab_autoscaler.maintenance.record import MaintenanceRecord
+from homelab_autoscaler.runtime import ApiError, MergePatch
+from homelab_autoscaler.slot.shed_record import ShedRecord
+
+pytestmark = [pytest.mark.security, pytest.mark.timeout(900)]
+
+EXPIRY = "2100-01-01T00:00:00Z"
+
+
+def configure(pool, group, **spec):
+    pool.client.patch(Group, group, pool.namespace, MergePatch({"spec": spec}))
+
+
+def add_pool(cluster, pool, group, machines):
+    pool.client.create_json(Group, {"metadata": {"name": group}, "spec": {}}, pool.namespace)
+    slots = [cluster.add_machine(pool, f"{group}-{number}") for number in range(machines)]
+    for slot in slots:
+        pool.client.patch(Node, slot, pool.namespace, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: group}}}))
+    return slots
+
+
+def active_claims(pool, *slots):
+    return [claim for claim in pool.claims() if claim.active and claim.slot_name in slots]
+
+
+def wait_until_ready(pool, slot):
+    pool.until(f"{slot} is ready", lambda: [claim.phase for claim in active_claims(pool, slot)] == ["ready"])
+    return active_claims(pool, slot)[0]
+
+
+def cordon(pool, slot, *, on):
+    pool.client.patch(CoreNode, f"node-{slot}", None, MergePatch({"spec": {"unschedulable": on}}))
+
+
+def assert_cannot_be_forged(pool, slot, annotation):
+    with pytest.raises(ApiError, match="only the operator"):
+        pool.client.patch(Node, slot, pool.namespace, MergePatch({"metadata": {"annotations": {annotation: "{}"}}}))
+
+
+@pytest.mark.requirement("SEC-804", "UPS-6", "UPS-9")
+@pytest.mark.parametrize("kills", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
+def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, pool, kills):
+    group = f"ups-{kills}".lower()
+    user = cluster.actor(f"{group}-user", "homelab-autoscaler-operator")
+    kept, discarded = slots = add_pool(cluster, pool, group, 2)
+
+    def observed():
+        ups = pool.client.get(Group, group, pool.namespace).status.ups
+        return ups and (ups.state, ups.unreachable_since is None)
+
+    def step(change, state, *, reachable=True):
+        """Change the UPS, while the operator is dead if `kills` is set, and wait for the pool's state."""
+        with cluster.operator_killed() if kills else nullcontext():
+            change()
+        pool.until(f"the pool is {state}", lambda: observed() == (state, reachable))
+
+    with Upsd() as upsd:
+        cluster.start_operator(f"--ups-server={upsd.address}")
+        nut = {"address": upsd.address, "name": upsd.name}
+        configure(pool, group, ups={"nut": nut, "shedAfter": "1h", "resumeAfter": "1s", "resumeAboveCharge": 60})
+        cluster.command(user, "claim", discarded)
+        request = {"call": "Manual", "group": group}
+        spec = {"slotRef": {"name": kept}, "request": request, "requestedBy": "ada", "expiresAt": EXPIRY}
+        user.client.create_json(NodeClaim, {"metadata": {"name": kept}, "spec": spec}, pool.namespace)
+        for slot in slots:
+            wait_until_ready(pool, slot)
+        step(lambda: upsd.set("OB", 99), "OnBattery")
+        step(lambda: upsd.set("OL"), "Mains")
+        step(lambda: upsd.set("OB", 90), "OnBattery")
+        assert cluster.commands(kept) == ["on"]
+        step(lambda: upsd.set("OB LB", 10), "Shedding")
+        step(upsd.stop_server, "Shedding", reachable=False)
+        pool.until("the machines are off", lambda: not active_claims(pool, *slots))
+
+        assert "is shed" in cluster.command(user, "claim", kept)
+        assert_cannot_be_forged(pool, kept, names.ANNOTATION_SHED_CLAIM)
+        assert "will not be restored" in cluster.command(user, "unclaim", discarded)
+        pool.until("the record is removed", lambda: ShedRecord.read(pool.slot(discarded)) is None)
+
+        step(upsd.start_server, "Shedding")
+        step(lambda: upsd.set("OL CHRG", 20), "Recovering")
+        assert cluster.commands(kept) == ["on", "off"]
+        step(lambda: upsd.set("OL CHRG", 60), "Mains")
+        restored = wait_until_ready(pool, kept).spec
+        configure(pool, group, ups=None)
+    assert (restored.request.call, restored.requested_by) == (Call.MANUAL, "ada")
+    assert format_time(restored.expires_at) == EXPIRY
+    assert (cluster.commands(kept), cluster.commands(discarded)) == (["on", "off", "on"], ["on", "off"])
+
+
+@pytest.mark.requirement("SEC-804", "MAINT-5", "MAINT-6")
+@pytest.mark.usefixtures("operator")
+def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, pool):
+    (slot,) = add_pool(cluster, pool, "maintained", 1)
+
+    configure(pool, "maintained", maintenance={"afterOff": "1s", "duration": "1h"})
+    claim = wait_until_ready(pool, slot)
+    assert claim.spec.request.call is Call.MAINTENANCE
+    pool.until("the claim has an expiry", lambda: active_claims(pool, slot)[0].spec.expires_at)
+    configure(pool, "maintained", maintenance={"afterOff": "14d"})
+    assert_cannot_be_forged(pool, slot, names.ANNOTATION_MAINTENANCE)
+
+    cordon(pool, slot, on=True)
+    expired = {"spec": {"expiresAt": format_time(claim.metadata.creation_timestamp)}}
+    generation = pool.client.patch(NodeClaim, claim.name, pool.namespace, MergePatch(expired)).metadata.generation
+    pool.until("the expiry is seen", lambda: active_claims(pool, slot)[0].status.observed_generation == generation)
+    assert active_claims(pool, slot)[0].wants_machine
+
+    cordon(pool, slot, on=False)
+    pool.until(
+        "the off time restarts", lambda: MaintenanceRecord.read(pool.slot(slot)).off_since > claim.status.ready_at
+    )
+    assert (cluster.commands(slot), pool.slot(slot).status.last_claim.reason) == (["on", "off"], "Expired")
