@@ -303,12 +303,13 @@ faults: $(TEST_ENV) ## Inject each fault at each write of each scenario (ARGS="-
 	nice $(BIN)/python -m harness.faults.campaign $(ARGS) || failed=1; \
 	exit $$failed
 
-BENCH ?= cli kopf reclaim fleet
+BENCH ?= cli kopf reclaim fleet wake pods week
 
 .PHONY: bench
-bench: $(TEST_ENV) $(if $(filter kopf,$(BENCH)),real-server) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
+bench: $(TEST_ENV) $(if $(filter kopf wake pods,$(BENCH)),real-server) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
 	@failed=0; for name in $(BENCH); do \
-		KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python test/bench/bench_$$name.py $(ARGS) || failed=1; \
+		KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support \
+			$(BIN)/python test/bench/bench_$$name.py $(ARGS) || failed=1; \
 	done; exit $$failed
 
 .PHONY: conformance

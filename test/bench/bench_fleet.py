@@ -13,10 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import grpc
-from observed.cluster import ObservedCluster, build_slot, is_counted_write, is_operator_write, until, write_time
+from observed.cluster import GRPC_FLAGS, ObservedCluster, build_slot, is_counted_write, is_operator_write, until, write_time
 from observed.table import percentile, report
 
-from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
@@ -39,8 +38,6 @@ ALL_GROUPS_METHODS = ("NodeGroups", "Refresh")
 """These methods cover every group, so their cost depends on the number of groups."""
 BEHAVIOUR = {"boot_seconds": 1.0, "firmware_delay": 0.05, "stop_seconds": 0.2, "announce_shutdown": True}
 SERVICE = f"/{pb.DESCRIPTOR.services_by_name['CloudProvider'].full_name}/"
-GRPC_SERVICE = "homelab-autoscaler-grpc"
-FLAGS = ("--grpc-host=127.0.0.1", f"--grpc-service={GRPC_SERVICE}", "--metrics-address=")
 
 
 def main() -> None:
@@ -98,7 +95,7 @@ class FleetBenchmark(ObservedCluster):
     def start(self) -> None:
         """Start the control plane and the operator, and wait until the running machines are adopted."""
         self._create_fleet()
-        self.start_manager(*FLAGS)
+        self.start_manager(*GRPC_FLAGS)
         until(self._settled, max(600, self.size), every=0.5 if self.size <= LARGE else 5.0)
         self.until_quiet()
 
@@ -207,7 +204,7 @@ class FleetBenchmark(ObservedCluster):
         sys.exit(f"the write log does not show that the claim of slot {name} became ready")
 
     def _credentials(self) -> grpc.ChannelCredentials:
-        secret = self.client.get(Secret, f"{GRPC_SERVICE}-client", pool.NAMESPACE)
+        secret = self.client_certificate()
         return grpc.ssl_channel_credentials(
             secret.decode_entry("ca.crt"), secret.decode_entry("tls.key"), secret.decode_entry("tls.crt")
         )

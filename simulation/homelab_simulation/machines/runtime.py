@@ -2,7 +2,7 @@
 
 A Job's pod may be scheduled onto a machine. Its command must really run, and must die when the machine loses power.
 This lets tests detect a shutdown Job that runs on the machine it shuts down. Other pods are simulated because their
-images are not available.
+images are not available. So is a Job's pod that has a simulated run time.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from kube_sandbox.apimachinery import objects
+from kube_sandbox.kubelet.runtime import RUN_SECONDS
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -27,7 +28,8 @@ class MachineRuntime:
 
     def _runtime_for(self, pod: JsonObject) -> PodRuntime:
         owner = objects.controller_of(pod)
-        if self._processes is not None and owner is not None and owner.get("kind") == "Job":
+        is_job_pod = owner is not None and owner.get("kind") == "Job"
+        if self._processes is not None and is_job_pod and RUN_SECONDS not in objects.annotations(pod):
             return self._processes
         return self._simulated
 

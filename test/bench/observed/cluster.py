@@ -8,14 +8,16 @@ from __future__ import annotations
 import json
 import os
 import sys
+import tempfile
 import time
 import urllib.request
+from contextlib import contextmanager
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.core import Lease
+from homelab_api.core import Lease, Secret
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.connection import cluster_config
@@ -23,13 +25,18 @@ from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition
 from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_simulation.demo import pool
+from homelab_simulation.demo.processes import ChildProcesses
 from kube_sandbox.net import free_port
+from kube_sandbox.testing.backends import ASSETS_ENV
+from kube_sandbox.testing.envtest import real_api_server
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from homelab_api.meta import JsonObject
-    from homelab_simulation.demo.processes import ChildProcesses
+
+_GRPC_SERVICE = "homelab-autoscaler-grpc"
+GRPC_FLAGS = ("--grpc-host=127.0.0.1", f"--grpc-service={_GRPC_SERVICE}", "--metrics-address=")
 
 
 def build_slot(machine: str, group: str = pool.GROUP) -> JsonObject:
@@ -57,7 +64,8 @@ class ObservedCluster:
     """A control plane and an operator whose processes are owned by `children`.
 
     Attributes:
-        client: The API client, available after `start_control_plane`.
+        client: The API client, available after `start_control_plane` or `connect`.
+        kubeconfig: The path of its kubeconfig.
         ports: The operator's `health`, `grpc` and `metrics` ports.
     """
 
@@ -65,6 +73,7 @@ class ObservedCluster:
         self.directory = directory
         self.children = children
         self.client: Client
+        self.kubeconfig: Path
         self.ports = {"health": 0, "grpc": 0, "metrics": 0}
 
     def start_control_plane(self, machines: list[JsonObject]) -> None:
@@ -73,7 +82,12 @@ class ObservedCluster:
         file.write_text(json.dumps({"machines": machines}))
         self.children.start("control plane", ["sandbox", f"--data-dir={self.directory}", f"--machines={file}"])
         until((self.directory / "sandbox.json").exists)
-        config = cluster_config(str(self.directory / "kubeconfig"))
+        self.connect(self.directory / "kubeconfig")
+
+    def connect(self, kubeconfig: Path) -> None:
+        """Use a running API server, and install the CRDs."""
+        self.kubeconfig = kubeconfig
+        config = cluster_config(str(kubeconfig))
         clock = SystemClock()
         self.client = Client(config, clock, transport=Transport(config, clock, user_agent="bench"))
         for body in definitions():
@@ -83,7 +97,7 @@ class ObservedCluster:
     def start_manager(self, *flags: str) -> None:
         """Start the operator, and wait until it is the leader and its caches are synced."""
         self.ports = {name: free_port() for name in self.ports}
-        ours = [f"--kubeconfig={self.directory / 'kubeconfig'}", "--namespace=default", "--log-level=warning"]
+        ours = [f"--kubeconfig={self.kubeconfig}", "--namespace=default", "--log-level=warning"]
         ports = [f"--{name}-address=127.0.0.1:{port}" for name, port in self.ports.items()]
         self.children.start("manager", ["manager", *ours, *ports, *flags])
 
@@ -93,6 +107,12 @@ class ObservedCluster:
 
         until(leads)
         until(self._synced)
+
+    def client_certificate(self) -> Secret:
+        """Return the Secret with which Cluster Autoscaler calls an operator that was started with `GRPC_FLAGS`."""
+        name = f"{_GRPC_SERVICE}-client"
+        until(lambda: any(secret.name == name for secret in self.client.list(Secret, pool.NAMESPACE).items), every=0.2)
+        return self.client.get(Secret, name, pool.NAMESPACE)
 
     def _lease(self) -> Lease | None:
         try:
@@ -138,6 +158,19 @@ class ObservedCluster:
             time.sleep(5)
             if not any(is_counted_write(write) for write in self.writes(revision)):
                 return
+
+
+@contextmanager
+def real_cluster() -> Iterator[ObservedCluster]:
+    """Run the etcd and kube-apiserver of KUBEBUILDER_ASSETS. There are no controllers and no kubelets."""
+    with (
+        tempfile.TemporaryDirectory(prefix="bench-") as name,
+        real_api_server(Path(os.environ[ASSETS_ENV])) as server,
+        ChildProcesses(Path(name)) as children,
+    ):
+        cluster = ObservedCluster(Path(name), children)
+        cluster.connect(server.kubeconfig)
+        yield cluster
 
 
 def is_operator_write(write: JsonObject) -> bool:

@@ -42,6 +42,7 @@ from kube_sandbox.client import STRATEGIC_PATCH
 from kube_sandbox.clock import ManualSandboxClock
 from kube_sandbox.cluster.control_plane import ControlPlaneOptions, LocalControlPlane
 from kube_sandbox.cluster.simulators import SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeSpec
 from virtual.operator import WATCHED_KINDS, FakeLeadership, OperatorKilled, RecordedEvent, VirtualOperator
@@ -172,13 +173,15 @@ class VirtualCluster:
         settings: Settings | None = None,
         server: ApiServerOptions | None = None,
         companions: tuple[Any, ...] = (),
+        timings: Timings | None = None,
     ) -> None:
         self.settings = settings or Settings()
         self.time = ManualSandboxClock(START)
         self.clock = VirtualClock(self.time)
         self._loop = asyncio.new_event_loop()
         self.room = MachineRoom()
-        simulators = SimulatorOptions(host_node=False, companions=(self.room, *companions))
+        self._host_timings = replace(timings.kubelet, ready_after=0.0) if timings else _HOST_TIMINGS
+        simulators = SimulatorOptions(timings or Timings(), host_node=False, companions=(self.room, *companions))
         options = ControlPlaneOptions(server=server or ApiServerOptions(), simulators=simulators)
         self.plane = LocalControlPlane(options, self.time)
         self.reported: list[RecordedEvent] = []
@@ -209,7 +212,7 @@ class VirtualCluster:
             taints=({"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"},),
         )
         client = self.plane.server.local("system:node:host")
-        self._kubelet = Kubelet(client, self.time, host, self.scripts, _HOST_TIMINGS)
+        self._kubelet = Kubelet(client, self.time, host, self.scripts, self._host_timings)
         self.spawn(self._kubelet.run())
         self.plane.server.store.listeners.append(self._wake_operator)
         self.apply_group()
