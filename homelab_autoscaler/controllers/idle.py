@@ -49,6 +49,8 @@ log = structlog.get_logger(__name__)
 
 _REQUEST: Final = Request("", "all-pools")
 _UNKNOWN_PODS: Final = "the pods on its node"
+_MAX_PLANNING_SHARE: Final = 0.05
+"""The share of time that planning may take. With thousands of pods, plans become less frequent."""
 _SYNC_SECONDS: Final = 60.0
 """How long the pod cache may be unavailable, as after a restart, before the idle timers are reset."""
 
@@ -76,7 +78,8 @@ class IdleReconciler:
         deps = self._deps
         if (wait := self._next_plan_at - deps.clock.monotonic()) > 0:
             return Result(requeue_after=wait)
-        self._next_plan_at = deps.clock.monotonic() + deps.settings.requeue_delay
+        started_at = deps.clock.monotonic()
+        self._next_plan_at = started_at + deps.settings.requeue_delay
         self._clear_stale_timers()
         with self._lock:
             seen_pods, self._seen_pods = self._seen_pods, {}
@@ -84,8 +87,11 @@ class IdleReconciler:
         if view is None:
             return self._wait_for_pods()
         self._unsynced_since = None
+        plan = plan_releases(view, deps.protection, deps.settings, now, seen_pods.values())
+        pause = min((deps.clock.monotonic() - started_at) / _MAX_PLANNING_SHARE, deps.settings.retry_interval)
+        self._next_plan_at = max(self._next_plan_at, started_at + pause)
         delays, has_released = [deps.settings.idle_resync], False
-        for candidate in plan_releases(view, deps.protection, deps.settings, now, seen_pods.values()):
+        for candidate in plan:
             try:
                 deps.claim_status.set_idle(candidate.claim, candidate.condition, candidate.idle_since)
                 self._sync_scale_down_annotation(candidate, view.node_of(candidate.slot))

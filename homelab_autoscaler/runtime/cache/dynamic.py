@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.runtime.cache.event import UpdateEvent
 from homelab_autoscaler.runtime.cache.informer import Informer
+from homelab_autoscaler.runtime.cache.reflector import ReflectorOptions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_autoscaler.runtime.cache.event import Event
     from homelab_autoscaler.runtime.cache.listwatch import ListWatch
-    from homelab_autoscaler.runtime.cache.reflector import ReflectorOptions
     from homelab_autoscaler.runtime.cache.store import Transform
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
@@ -55,6 +56,8 @@ class DynamicWatch(Generic[T]):
         self.error: Exception | None = None
         self._stop = stop
         self._on_change = on_change
+        # The kind can have thousands of large objects, such as pods, so they must be listed in pages.
+        options = replace(options or ReflectorOptions(), consistent_first_list=True)
         self.informer = Informer(kind, source, clock, transform=transform, options=options, on_error=self._fail)
         self.informer.add_handler(self._handle_event, direct=True)
 

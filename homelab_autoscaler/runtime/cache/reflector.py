@@ -99,12 +99,15 @@ class ReflectorOptions:
         internal_error_retry: Seconds for which a watch is retried after a 500 before relisting. 0 relists at once.
         streaming_list: Use a streaming list (KEP-3157), and fall back to a normal list if that fails.
         page_size: Objects per page of a normal list.
+        consistent_first_list: Make the first normal list a consistent read. This costs the API server more, but it
+            then sends pages. From its watch cache, it would send all objects in one response.
     """
 
     watch_timeout: float = 300.0
     internal_error_retry: float = 0.0
     streaming_list: bool = True
     page_size: int = PAGE_SIZE
+    consistent_first_list: bool = False
 
 
 class _ShortWatchError(Exception):
@@ -241,7 +244,7 @@ class Reflector:
     def _relist_version(self) -> str:
         if self._version_unusable:
             return _MOST_RECENT
-        return self._version or _ANY_VERSION
+        return self._version or (_MOST_RECENT if self._options.consistent_first_list else _ANY_VERSION)
 
     def _list(self) -> None:
         requested_version = self._relist_version()

@@ -28,10 +28,13 @@ def test_cron_job_with_pauses_just_above_the_idle_timeout_causes_no_unused_or_sh
     tasks, result = run_cron_job(RUN_SECONDS + IDLE_TIMEOUT + MINUTE // 2, seconds)
     assert sum(pod.started is not None for pod in result.pods) == len(tasks)
     assert 1 < len(result.boots) <= len(tasks)
+    for machine in MACHINES:
+        times = [boot.on for boot in result.boots if boot.machine == machine.name]
+        assert all(later - earlier > 2 * HOUR for earlier, later in zip(times, times[6:], strict=False))
     for boot in sorted(result.boots, key=lambda boot: boot.on)[:-1]:
         ends = [pod.ended for pod in result.pods if pod.machine == boot.machine and boot.on < pod.started < boot.off]
         assert ends, f"no pod ran during {boot}"
-        assert max(ends) + IDLE_TIMEOUT <= boot.off <= max(ends) + IDLE_TIMEOUT + MINUTE
+        assert max(ends) + IDLE_TIMEOUT <= boot.released
 
 
 def test_crash_looping_cron_job_boots_ever_more_rarely(seconds):

@@ -14,8 +14,9 @@ from structlog.testing import CapturingLogger
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.runtime.cache import Backoff, Reflector, ReflectorOptions, WatchEvent
+from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 from homelab_autoscaler.runtime.cache.listwatch import INACTIVITY_TIMEOUT
-from homelab_autoscaler.runtime.cache.reflector import key_of
+from homelab_autoscaler.runtime.cache.reflector import PAGE_SIZE, key_of
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     GoneError,
@@ -136,6 +137,14 @@ def test_first_list_accepts_any_version_and_the_watch_resumes_from_it(world):
     w.source.add(node("n2"))
     eventually(lambda: w.reflector.resource_version == "12")
     assert w.sink.calls == ["list@11", "put n2"]
+
+
+def test_dynamic_watch_lists_in_pages_with_a_consistent_read():
+    source, stop = FakeSource(CoreNode.resource), StopSignal()
+    watch = DynamicWatch(CoreNode, source, FakeClock(), options=None, stop=stop, on_change=lambda _: stop.set())
+    source.add(node("n1"))
+    watch.informer.run(stop)
+    assert (source.list_versions, source.list_limits) == ([""], [PAGE_SIZE])
 
 
 @pytest.mark.parametrize("streaming", [False, True])
