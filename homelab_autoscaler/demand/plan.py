@@ -261,9 +261,16 @@ class WakePlanner:
 
     @cached_property
     def _machines(self) -> list[Machine]:
-        # A machine whose startup has begun is filled before one whose claim can still be cancelled.
-        entries = sorted(map(self._candidate, self._slots), key=lambda e: (not (e.claim and e.claim.committed), e.rank))
-        return [self._machine(entry) for entry in entries]
+        return [self._machine(entry) for entry in sorted(map(self._candidate, self._slots), key=self._preference)]
+
+    def _preference(self, entry: _Candidate) -> tuple[bool, bool, SlotRank]:
+        """Return the sort key that decides between equally good machines.
+
+        A machine whose startup has begun is filled before one whose claim can still be cancelled. A machine that was
+        just in use is woken again. If machines took turns, none would boot often enough to be kept on.
+        """
+        was_just_used = self._now - entry.rank.last_used < timedelta(seconds=self._settings.flapping_pause)
+        return not (entry.claim and entry.claim.committed), not was_just_used, entry.rank
 
     def _machine(self, entry: _Candidate) -> Machine:
         view, slot, settings = self._view, entry.slot, entry.group.spec.wake_on_demand

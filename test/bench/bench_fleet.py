@@ -13,7 +13,15 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import grpc
-from observed.cluster import GRPC_FLAGS, ObservedCluster, build_slot, is_counted_write, is_operator_write, until, write_time
+from observed.cluster import (
+    GRPC_FLAGS,
+    ObservedCluster,
+    build_slot,
+    is_counted_write,
+    is_operator_write,
+    until,
+    write_time,
+)
 from observed.table import percentile, report
 
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb

@@ -11,14 +11,14 @@ import random
 import sys
 from dataclasses import replace
 from itertools import combinations, pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import structlog
 from observed.table import percentile, report
 from virtual.workload import DAY, HOUR, IDLE_TIMEOUT, MINUTE, WEEK, Machine, Task, cron, replay
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from virtual.workload import Replay
 
@@ -65,7 +65,10 @@ def generate_week(seed: int) -> Iterator[Task]:
 def can_hold(machines: Sequence[Machine], tasks: Sequence[Task]) -> bool:
     """Return whether each task fits on one of the machines, and the sum of the requests fits on all of them."""
     return (
-        all(any(t.pinned_to in {"", m.name} and t.cpu <= m.cpu and t.memory <= m.memory for m in machines) for t in tasks)
+        all(
+            any(t.pinned_to in {"", m.name} and t.cpu <= m.cpu and t.memory <= m.memory for m in machines)
+            for t in tasks
+        )
         and sum(task.cpu for task in tasks) <= sum(machine.cpu for machine in machines)
         and sum(task.memory for task in tasks) <= sum(machine.memory for machine in machines)
     )
@@ -103,7 +106,7 @@ def explain_gap(result: Replay) -> dict[str, float]:
     fixed_jobs = [task if task.is_service else replace(task, pinned_to=pod.machine) for pod, task in ran]
     return {
         "pods start late": lower_bound(as_run),
-        "a larger machine would have done alone": lower_bound(as_run, result),
+        "fewer, larger machines would have been enough": lower_bound(as_run, result),
         "Jobs stay where the scheduler put them": lower_bound(fixed_jobs, result),
         "Deployments are moved late, releases wait": sum(boot.released - boot.ready for boot in result.boots) / HOUR,
         "booting and shutting down": machine_hours(result),
@@ -118,7 +121,8 @@ def machine_hours(result: Replay) -> float:
 def print_row(title: str, hours: float, boots: int | str, waits: Sequence[float]) -> None:
     """Print the figures of one policy."""
     median, p95, longest = (percentile(waits, percent) for percent in (50, 95, 100))
-    print(f"  {title:16}{hours:7.1f} machine hours {boots:4} boots   waiting: median {median:.0f} s, p95 {p95:.0f} s, max {longest:.0f} s")
+    waiting = f"median {median:.0f} s, p95 {p95:.0f} s, max {longest:.0f} s"
+    print(f"  {title:16}{hours:7.1f} machine hours {boots:>4} boots   pods wait: {waiting}")
 
 
 def measure(seed: int) -> None:

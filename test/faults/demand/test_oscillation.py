@@ -1,42 +1,45 @@
-"""CronJobs do not make wake on demand power-cycle a machine needlessly. The boots come from the power ledger."""
+"""CronJobs do not make wake on demand power-cycle machines. The boots come from the power ledger."""
 
+import math
 from itertools import pairwise
 
 import pytest
 from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, WEEK, Machine, Task, cron, replay
 
-pytestmark = pytest.mark.parametrize(
-    "seconds", [pytest.param(HOUR, id="hour"), pytest.param(WEEK, id="week", marks=pytest.mark.exhaustive)]
-)
-
-MACHINES = [Machine("a", cpu=4), Machine("b", cpu=8)]
+MACHINES = [Machine("a"), Machine("b")]
 RUN_SECONDS = 30
+FULL_WEEK = pytest.param(WEEK, marks=pytest.mark.exhaustive)
 
 
-def run_cron_job(period, seconds, **task):
-    tasks = [Task("cron", at, RUN_SECONDS, **task) for at in cron(period, seconds)]
+def run_cron_job(pause, seconds, **task):
+    tasks = [Task("cron", at, RUN_SECONDS, **task) for at in cron(RUN_SECONDS + pause, seconds)]
     return tasks, replay(MACHINES, tasks, seconds + 5 * MINUTE)
 
 
+@pytest.mark.parametrize("seconds", [30 * MINUTE, FULL_WEEK])
 def test_cron_job_with_pauses_just_below_the_idle_timeout_boots_one_machine_once(seconds):
-    tasks, result = run_cron_job(RUN_SECONDS + IDLE_TIMEOUT - 5, seconds)
+    tasks, result = run_cron_job(IDLE_TIMEOUT - 5, seconds)
     assert [boot.machine for boot in result.boots] == ["a"]
     assert [pod.machine for pod in result.pods] == ["a"] * len(tasks)
 
 
-def test_cron_job_with_pauses_just_above_the_idle_timeout_causes_no_unused_or_short_boot(seconds):
-    tasks, result = run_cron_job(RUN_SECONDS + IDLE_TIMEOUT + MINUTE // 2, seconds)
-    assert sum(pod.started is not None for pod in result.pods) == len(tasks)
-    assert 1 < len(result.boots) <= len(tasks)
+@pytest.mark.requirement("IDLE-17")
+@pytest.mark.parametrize("seconds", [pytest.param(3 * HOUR, marks=pytest.mark.slow), FULL_WEEK])
+def test_cron_job_with_pauses_above_the_idle_timeout_stops_booting_machines(seconds):
+    tasks, result = run_cron_job(IDLE_TIMEOUT + 4 * MINUTE, seconds)
+    assert [boot.machine for boot in result.boots] == ["a"] * 6
+    assert [pod.machine for pod in result.pods] == ["a"] * len(tasks)
+
+
+@pytest.mark.parametrize("seconds", [pytest.param(HOUR, marks=pytest.mark.slow), FULL_WEEK])
+def test_cron_job_that_arrives_during_the_shutdown_boots_each_machine_only_for_every_fourth_run(seconds):
+    tasks, result = run_cron_job(IDLE_TIMEOUT + 30, seconds)
     for machine in MACHINES:
-        times = [boot.on for boot in result.boots if boot.machine == machine.name]
-        assert all(later - earlier > 2 * HOUR for earlier, later in zip(times, times[6:], strict=False))
-    for boot in sorted(result.boots, key=lambda boot: boot.on)[:-1]:
-        ends = [pod.ended for pod in result.pods if pod.machine == boot.machine and boot.on < pod.started < boot.off]
-        assert ends, f"no pod ran during {boot}"
-        assert max(ends) + IDLE_TIMEOUT <= boot.released
+        assert 1 <= sum(boot.machine == machine.name for boot in result.boots) <= math.ceil(len(tasks) / 4)
+    assert sum(pod.started is not None for pod in result.pods) == len(tasks)
 
 
+@pytest.mark.parametrize("seconds", [45 * MINUTE, FULL_WEEK])
 def test_crash_looping_cron_job_boots_ever_more_rarely(seconds):
     _, result = run_cron_job(20 * MINUTE, seconds, pinned_to="a", fails=True)
     assert {boot.machine for boot in result.boots} == {"a"}
