@@ -236,7 +236,11 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
             if has_grace_cordon(snapshot.node)
             else f"{stays_on} The operator does not uncordon the node."
         ),
-        DisplayStatus.NOT_READY: "It becomes Ready again if the node recovers. Without a heartbeat, its claim fails.",
+        DisplayStatus.NOT_READY: (
+            f"It may be rebooting. {stays_on}"
+            if claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now)
+            else "It becomes Ready again if the node recovers. Without a heartbeat, its claim fails."
+        ),
         DisplayStatus.SCALING_DOWN: "Cluster Autoscaler drains it and releases its claim. Then it is powered off.",
         DisplayStatus.DRAINING: "The operator powers it off when its pods are gone.",
         DisplayStatus.POWERING_OFF: (

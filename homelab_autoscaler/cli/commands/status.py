@@ -193,16 +193,14 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
 
 
 def _pool_lines(group: Group, name: str, now: datetime) -> Iterator[Text]:
-    """Yield a pool's summary line, and indented lines for wake on demand and its UPS."""
+    """Yield a pool's summary line, and indented lines for wake on demand, its UPS and invalid maintenance."""
     yield Text.assemble(
         "Pool ", (name, "bold"), f": {_describe_counts(group)}", (_freeze_note(group, now), "bold cyan")
     )
     if demand := wake_on_demand_report(group):
         pods = "all pods" if demand.pods == WakeFor.ALL else "pods that are tied to one machine"
         yield Text(f"  Wake on demand: for {pods}, idle timeout {format_age(demand.idle_timeout_seconds)}")
-        for entry in GroupCondition.abnormal(group.status.conditions):
-            if entry.type == GroupCondition.WAKE_ON_DEMAND_READY:
-                yield Text(as_invoked(f"    {entry.reason}: {sanitize_message(entry.message)}"), "red")
+        yield from _problem_lines(group, GroupCondition.WAKE_ON_DEMAND_READY, indent=4)
         if demand.unserved_pods:
             advice = "Run `homelab-autoscaler explain pod/NAME`."
             yield Text(
@@ -213,6 +211,13 @@ def _pool_lines(group: Group, name: str, now: datetime) -> Iterator[Text]:
         if ups.next_change:
             yield Text(f"    {format_deadline(ups.next_change, now)}")
         yield from (Text(as_invoked(f"    {line.title}: {line.text}"), "red") for line in ups.warnings)
+    yield from _problem_lines(group, GroupCondition.INVALID_MAINTENANCE, indent=2)
+
+
+def _problem_lines(group: Group, condition_type: GroupCondition, indent: int) -> Iterator[Text]:
+    for entry in GroupCondition.abnormal(group.status.conditions):
+        if entry.type == condition_type:
+            yield Text(as_invoked(f"{' ' * indent}{entry.reason}: {sanitize_message(entry.message)}"), "red")
 
 
 def _describe_counts(group: Group) -> str:

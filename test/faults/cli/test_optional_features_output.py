@@ -103,3 +103,12 @@ def test_maintenance_wake_is_shown_before_during_and_after_its_end(cluster, cli)
     cluster.run(330)
     assert "extended while the node is cordoned" in cli("explain", "m")
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["maintenance"]["extendedUntil"]
+    cluster.press_power_button()
+    cluster.until("not ready", lambda: cluster.slot().status.display_status == "NotReady", step=10)
+    assert "It may be rebooting. It stays on" in cli("explain", "m")
+
+
+def test_invalid_maintenance_window_is_shown_in_status(cluster, cli):
+    cluster.apply_group(maintenance={"timezone": "Mars/Base"})
+    cluster.run(1)
+    assert 'spec.maintenance.timezone: "Mars/Base" is not a known time zone' in cli("status")

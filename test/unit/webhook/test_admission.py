@@ -1,7 +1,10 @@
 import pytest
+from virtual.ups import UPS_SPEC
 
+from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
@@ -66,6 +69,21 @@ def test_claim_updates_and_deletes_are_always_allowed(make, operation, subresour
     old = make.claim("mine", phase="ready")
     new = None if operation == "DELETE" else make.claim("mine", phase="failed")
     assert admission(review(new, operation, old, subresource=subresource)).allowed
+
+
+@pytest.mark.requirement("UPS-4", "SEC-804")
+@pytest.mark.parametrize(
+    ("predecessor", "expires_in", "allowed"), [("shed", -1, True), ("shed", 60, False), ("other", -1, False)]
+)
+def test_shed_pool_accepts_only_the_expired_successor_of_a_shed_claim(make, predecessor, expires_in, allowed):
+    slot, claim = make.slot(), make.claim(call="Manual", spec={"expiresAt": format_time(make.at(expires_in))})
+    slot.metadata.annotations[names.ANNOTATION_SHED_CLAIM] = '{"uid": "shed", "call": "Manual"}'
+    claim.metadata.annotations[names.ANNOTATION_HANDOVER] = predecessor
+    pool = Group.from_json({**make.group(ups=UPS_SPEC).to_json(), "status": {"ups": {"state": "Shedding"}}})
+    admission = ClaimValidator(lambda *_: slot, lambda *_: [], lambda *_: None, lambda: make.at(0), lambda *_: pool)
+    decision = admission(review(claim))
+    assert decision.allowed is allowed
+    assert allowed or "is shed" in causes(decision)["spec.slotRef"]
 
 
 def test_claim_for_missing_slot_is_denied(make):
