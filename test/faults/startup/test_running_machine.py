@@ -35,7 +35,8 @@ def start_machine_without_slot(cluster, *, cordoned=True, **machine):
 
 
 def create_slot_and_claim(cluster, call=Call.ADOPT):
-    cluster.apply_group(adoptRunningMachines=call is Call.ADOPT, nodeReadinessTaints=[STARTUP_TAINT])
+    maintenance = {"maintenance": {}} if call is Call.MAINTENANCE else {}
+    cluster.apply_group(adoptRunningMachines=call is Call.ADOPT, nodeReadinessTaints=[STARTUP_TAINT], **maintenance)
     cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
     if call is Call.SCHEDULE:
         cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": "11:00"}]})

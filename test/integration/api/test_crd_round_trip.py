@@ -163,8 +163,17 @@ FULL_OBJECTS = [
             adopt_running_machines=True,
             node_objects="Keep",
             manual_power_on={"keepFor": "2h"},
+            wake_on_demand={"pods": "Pinned", "idleTimeout": "5m"},
+            ups={
+                "nut": {"address": "ups.lan:3493", "name": "rack", "secretName": "nut"},
+                "shedBelowCharge": 40,
+                "resumeAboveCharge": 60,
+            },
+            maintenance={"afterOff": "7d", "windows": [{"days": ["sat"], "from": "22:30", "to": "06:00"}]},
         ),
         status=GroupStatus(
+            wake_on_demand={"namespaces": ["default"], "priorityCutoff": -10, "unservedPods": 1},
+            ups={"state": "OnBattery", "since": TIMESTAMP, "charge": 80, "unreachableSince": TIMESTAMP},
             manager_away=[{"from": TIMESTAMP, "until": TIMESTAMP}],
             slots=3,
             on=1,

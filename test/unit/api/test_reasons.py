@@ -36,6 +36,9 @@ REPORTING_PACKAGES = (
     "webhook",
     "schedule",
     "reclaim",
+    "demand",
+    "ups",
+    "maintenance",
 )
 
 
