@@ -4,9 +4,12 @@ import pytest
 from slotmodel import scenarios
 from slotmodel.mutations import MUTATIONS
 from slotmodel.object_store import clear_caches
+from slotmodel.opt_in_mutations import OPT_IN_MUTATIONS
 from slotmodel.reclaim_mutations import RECLAIM_MUTATIONS
 from slotmodel.search import Search
 from slotmodel.system_under_test import SystemUnderTest
+
+ALL_MUTATIONS = MUTATIONS | RECLAIM_MUTATIONS | OPT_IN_MUTATIONS
 
 
 @pytest.mark.slow
@@ -22,10 +25,10 @@ def test_search_is_deterministic(monkeypatch):
 
 @pytest.mark.requirement("CLAIM-27", "CLAIM-145", "CLAIM-148", "FAULT-136")
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("name", MUTATIONS | RECLAIM_MUTATIONS)
+@pytest.mark.parametrize("name", ALL_MUTATIONS)
 @pytest.mark.matrix
 def test_search_finds_counterexample_when_safety_check_is_disabled(monkeypatch, name):
-    mutation = (MUTATIONS | RECLAIM_MUTATIONS)[name]
+    mutation = ALL_MUTATIONS[name]
     mutation.apply(monkeypatch)
     search = Search(SystemUnderTest(monkeypatch), max_seconds=120)
     result = search.run([scenarios.start(mutation.start, mutation.intents, mutation.faults, mutation.manual_changes)])

@@ -16,8 +16,8 @@ Suggested reading order:
 1. object_store.py, fake_api.py, schedule_clock.py: the objects, API server and clock that the controllers see.
 2. system_under_test.py, reconcile_cache.py: how the controllers are run.
 3. state.py, objects.py, scenarios.py: states and initial states.
-4. world.py, schedules.py, owner.py, workload.py, chaos.py: the possible steps.
+4. world.py, schedules.py, owner.py, workload.py, opt_in.py, chaos.py: the possible steps.
 5. invariants.py, schedule_invariants.py, dry_run.py: what must always hold.
 6. search.py: the exploration.
-7. mutations.py, reclaim_mutations.py: disabled safety checks that the search must detect.
+7. mutations.py, reclaim_mutations.py, opt_in_mutations.py: disabled safety checks that the search must detect.
 """

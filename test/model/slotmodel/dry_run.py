@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from homelab_api import names
-from slotmodel import invariants, world
+from slotmodel import invariants, opt_in, world
 from slotmodel.schedules import KIND
 
 _PREDICTED_JOB = {"on": names.JOB_TYPE_STARTUP, "off": names.JOB_TYPE_SHUTDOWN}
@@ -15,6 +15,8 @@ def is_comparable(state):
     """Return whether only the operator acts next. A dry run cannot predict the machine or a running Job."""
     if any(entry.model.status.observed_generation != entry.model.metadata.generation for entry in state.all(KIND)):
         return False  # A dry run updates the schedule's status first, too.
+    if not opt_in.is_ups_settled(state.objects):
+        return False  # A dry run does not predict the next state of the UPS.
     is_disturbed = state.slot_deleted or state.stalled or state.paused is not None
     return not is_disturbed and not _running_jobs(state) and world.default_step(state) is None
 
@@ -28,6 +30,8 @@ def check_prediction(prediction, real_run):
     predicted = _PREDICTED_JOB[found[1]] if found else None
     started = None
     for label, state in real_run:
+        if label.startswith("ups:"):
+            return ""
         if started := next(iter(_running_jobs(state)), None):
             break
         if label == world.TICK_LABEL and (predicted is None or invariants.waits_for_budget(state)):

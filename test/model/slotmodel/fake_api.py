@@ -11,6 +11,7 @@ import re
 from datetime import timedelta
 
 from homelab_api import names
+from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.lifecycle import snapshot_readers
 from homelab_autoscaler.lifecycle.power_status import probes
 from homelab_autoscaler.runtime import (
@@ -31,6 +32,8 @@ SLOT = "s"
 NODE = "n"
 WORKLOAD = "Workload"
 """The kind under which a user's pod is stored."""
+UPS_READING = "ups-reading"
+"""The Group annotation in which the model keeps what the UPS reports."""
 
 
 class ApiCall:
@@ -259,7 +262,8 @@ class ModelClient:
                 ]
             return None, tuple(found)
 
-        return Items([entry.model for entry in self._context.call("list", stored_kind, "*", act)])
+        listed = self._context.call("list", stored_kind, "*", act)
+        return Items([entry.summary if kind is PodSummary else entry.model for entry in listed])
 
     def on_response(self, observer):
         del observer

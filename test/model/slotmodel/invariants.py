@@ -16,8 +16,8 @@ from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_SLOT_UID
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from slotmodel import opt_in, schedule_invariants, schedules
 from slotmodel import owner as owners
-from slotmodel import schedule_invariants, schedules
 from slotmodel.fake_api import NODE, SLOT, WORKLOAD
 from slotmodel.object_store import CORRUPT, NOW, STRIPPED, TICK, age_of
 from slotmodel.objects import is_cordoned_by_user, is_ready
@@ -58,9 +58,9 @@ class WriteEvent(NamedTuple):
     """A write that must also be checked against the full search state.
 
     Attributes:
-        action: "unsuspended" (a Job), "finalizer removed" (from a claim), "claimed" (by a schedule), "ended" (an active
-            claim was deleted), "disabled" (a schedule) or "returned" (a reclaim ended).
-        kind: The Job's type or the NodeReclaim's source.
+        action: "unsuspended" (a Job), "finalizer removed" (from a claim), "claimed" (by the operator), "ended" (an
+            active claim was deleted), "evicted" (the pod), "disabled" (a schedule) or "returned" (a reclaim ended).
+        kind: The Job's type, or the source of the claim or NodeReclaim.
         name: The object's name.
         owner: UID of the claim or the Job's owner, or the request that disabled the schedule.
     """
@@ -104,8 +104,8 @@ def check_write(objects_by_key, before, after):
             return _check_unsuspend(objects_by_key, after.model)
     if kind == "NodeClaim" and before is not None:
         return _check_claim_write(objects_by_key, before.model, after.model if after else None)
-    if kind == "NodeClaim" and after.model.spec.request.call is Call.SCHEDULE:
-        return WriteCheck(event=WriteEvent("claimed", "", after.name, after.uid))
+    if kind == "NodeClaim":
+        return WriteCheck(event=WriteEvent("claimed", after.model.spec.request.call, after.name, after.uid))
     if kind == "ScheduledMachine" and after is not None:
         request = owners.disabled_for_request(before.model, after.model)
         if request:
@@ -114,8 +114,8 @@ def check_write(objects_by_key, before, after):
         is_deleted = after is None or after.model.deleting
         if is_deleted and not before.model.deleting:
             return WriteCheck(event=WriteEvent("returned", str(before.model.spec.source), before.name, before.uid))
-    if kind == WORKLOAD and before.body["has budget"] and not owners.is_reclaimed(tuple(objects_by_key.values())):
-        return WriteCheck("a pod is deleted although its PodDisruptionBudget forbids that")
+    if kind == WORKLOAD:
+        return WriteCheck(event=WriteEvent("evicted", "", before.name, before.uid))
     if kind == "Node" and after is not None:
         return WriteCheck(_check_lock_takeover(before.model, after.model))
     return WriteCheck()
@@ -168,6 +168,8 @@ def _find_startup_problem(objects, job, active_claims):
             "although its claim does not want the machine",
             Tolerance.HARMLESS if is_taken_over else Tolerance.IF_JOB_DELETED,
         )
+    if opt_in.has_power_cut(objects):
+        return "during a power cut", Tolerance.IF_JOB_DELETED
     # If a user removed the finalizer, the slot's pending shutdown still records the power-on.
     is_recorded_on_slot = STRIPPED in claim.metadata.annotations and _has_pending_shutdown(objects, claim.uid)
     if not claim.committed and not is_recorded_on_slot:
@@ -185,6 +187,8 @@ def _find_shutdown_problem(objects, job, active_claims):
             return f"while claim {claim.name} wants the machine", Tolerance.IF_JOB_DELETED
     if models(objects, WORKLOAD):
         return "while a pod that was not evicted runs on the node", Tolerance.IF_JOB_DELETED
+    if opt_in.must_wait_for_resume(objects):
+        return "although mains power is back", Tolerance.IF_JOB_DELETED
     if not _is_attempt_recorded(objects, job):
         return "without being counted", Tolerance.NEVER
     return _NO_PROBLEM
@@ -261,7 +265,10 @@ def check_event(state, event, at_start):
     """
     action, kind, name, owner = event
     if action == "claimed":
-        return schedule_invariants.check_claim_created(at_start)
+        violation = opt_in.check_claim_created(at_start, kind)
+        return violation or (schedule_invariants.check_claim_created(at_start) if kind is Call.SCHEDULE else "")
+    if action == "evicted":
+        return _check_eviction(state, at_start)
     if action == "disabled":
         return owners.check_schedule_disabled(state, owner)
     if action == "returned":
@@ -269,7 +276,10 @@ def check_event(state, event, at_start):
     if action == "ended":
         active_claims = [claim for claim in models(state.objects, "NodeClaim") if claim.active]
         ended = next(claim for claim in active_claims if claim.uid == owner)
-        return schedule_invariants.check_claim_ended(at_start, ended, len(active_claims) - 1) if at_start.window else ""
+        violation = opt_in.check_claim_ended(at_start, ended)
+        if violation or not at_start.window or opt_in.is_shed(at_start.objects):
+            return violation
+        return schedule_invariants.check_claim_ended(at_start, ended, len(active_claims) - 1)
     if action == "finalizer removed":
         # A claim that ended without proof of power-off has the reason Abandoned.
         claim = state.find("NodeClaim", name)
@@ -293,6 +303,15 @@ def check_event(state, event, at_start):
         if power_off.requester_uid == owner and is_settling:
             return f"Job {name} is unsuspended although a Job of the same requester has just powered the machine off"
     return ""
+
+
+def _check_eviction(state, at_start):
+    """Check that the operator may evict or delete the pod."""
+    if owners.is_reclaimed(state.objects) or opt_in.is_shed(state.objects) or opt_in.is_shed(at_start.objects):
+        return ""
+    if state.find(WORKLOAD, "app").body["has budget"]:
+        return "a pod is deleted although its PodDisruptionBudget forbids that"
+    return opt_in.check_eviction(state)
 
 
 def _check_shutdown_is_wanted(state, at_start, requester_uid):
@@ -388,7 +407,11 @@ def check_final_state(cycle):
     if len({state.power for state in cycle}) > 1:
         is_paused = any(map(schedule_invariants.is_exhausted, cycle))
         return "" if is_paused else "the machine is powered on and off endlessly"
-    if any(_reports_problem(state) or waits_for_budget(state) for state in cycle):
+    if any(_reports_problem(state) for state in cycle):
+        return ""
+    if violation := opt_in.check_final_state(cycle[-1]):
+        return violation
+    if any(map(waits_for_budget, cycle)):
         return ""
     for state in cycle:
         violation = _check_converged(state)

@@ -92,7 +92,8 @@ class Mutation:
     manual_changes: int = 0
 
 
-def _override(owner, name, value):
+def override(owner, name, value):
+    """Return a mutation that replaces an attribute."""
     return lambda patch: patch.setattr(owner, name, value)
 
 
@@ -115,13 +116,13 @@ def _without(entries, removed):
     return tuple(entry for entry in entries if entry is not removed)
 
 
-def _remove_from(module, name, entry):
+def remove_from(module, name, entry):
     """Return a mutation that removes an entry from one of the module's lists of guards or steps."""
     return lambda patch: patch.setattr(module, name, _without(getattr(module, name), entry))
 
 
 def _remove_power_step(step):
-    return _remove_from(slot_controller, "POWER_STEPS", step)
+    return remove_from(slot_controller, "POWER_STEPS", step)
 
 
 def _replace_callback(callback, *replacements):
@@ -149,13 +150,13 @@ def _ignore_reclaim_in_decisions(patch):
     """Ignore a reclaim in the decision table and in the guards."""
     _override_input(reclaimed=False)(patch)
     for name in ("STARTUP_GUARDS", "SHUTDOWN_GUARDS"):
-        _remove_from(guards, name, guards.reclaimed)(patch)
+        remove_from(guards, name, guards.reclaimed)(patch)
 
 
 def _forget_that_machine_was_running(patch):
     """Let the claim time out, and remove the guard that keeps the machine on after that."""
     patch.setattr(pause, "_may_have_been_powered_on", lambda *_: True)
-    _remove_from(guards, "SHUTDOWN_GUARDS", guards.claim_failed_while_running)(patch)
+    remove_from(guards, "SHUTDOWN_GUARDS", guards.claim_failed_while_running)(patch)
 
 
 def _ignore_claim_uid_in_uncached_check(patch):
@@ -300,7 +301,7 @@ MUTATIONS = {
         expected_violation="because a claim failed",
     ),
     "guards are checked with uncached reads before a Job is unsuspended": Mutation(
-        _override(unsuspend, "first_blocker", lambda _: None),
+        override(unsuspend, "first_blocker", lambda _: None),
         UNWANTED,
         intents=1,
         faults=1,
@@ -316,21 +317,21 @@ MUTATIONS = {
         _ignore_reclaim_in_decisions, UNWANTED, intents=1, faults=1, expected_violation="machine is reclaimed"
     ),
     "a Job is checked again after it is unsuspended": Mutation(
-        _override(unsuspend, "stop_job_if_obsolete", lambda *_: None),
+        override(unsuspend, "stop_job_if_obsolete", lambda *_: None),
         UNWANTED,
         intents=1,
         faults=1,
         expected_violation="and stays",
     ),
     "a Job is stopped if its reason ends while its image is pulled": Mutation(
-        _override(watch, "watch_job", lambda *_: None),
+        override(watch, "watch_job", lambda *_: None),
         UNWANTED,
         intents=1,
         faults=1,
         expected_violation="may still send",
     ),
     "a pod that arrives after the Job was unsuspended is evicted": Mutation(
-        _override(ShutdownDrainer, "is_disturbed", lambda *_: False),
+        override(ShutdownDrainer, "is_disturbed", lambda *_: False),
         WITH_POD,
         intents=1,
         faults=1,
@@ -338,21 +339,21 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "a drain that times out keeps the machine on": Mutation(
-        _override(drain, "forces_on_timeout", lambda *_: True),
+        override(drain, "forces_on_timeout", lambda *_: True),
         WITH_BUDGET,
         intents=1,
         faults=0,
         expected_violation="PodDisruptionBudget",
     ),
     "a machine that is requested again is handed over": Mutation(
-        _remove_from(guards, "SHUTDOWN_GUARDS", guards.still_requested),
+        remove_from(guards, "SHUTDOWN_GUARDS", guards.still_requested),
         SCHEDULED,
         intents=2,
         faults=0,
         expected_violation="requests the machine again",
     ),
     "a dry run predicts a schedule's claim": Mutation(
-        _override(dry_run._Prediction, "_add_due_claim", lambda _: None),
+        override(dry_run._Prediction, "_add_due_claim", lambda _: None),
         WINDOW_OPENS,
         intents=0,
         faults=0,
@@ -382,21 +383,21 @@ MUTATIONS = {
         expected_violation="stays forever",
     ),
     "orphaned pods are stopped": Mutation(
-        _override(JobClient, "stop_orphaned_pods", lambda *_: False),
+        override(JobClient, "stop_orphaned_pods", lambda *_: False),
         OFF,
         intents=1,
         faults=1,
         expected_violation="while pod",
     ),
     "a later leader's lock is respected": Mutation(
-        _override(SlotLocks, "can_take", lambda *_: True),
+        override(SlotLocks, "can_take", lambda *_: True),
         UNWANTED,
         intents=0,
         faults=2,
         expected_violation="still valid",
     ),
     "locks without an operation are cleared": Mutation(
-        _override(SlotLocks, "clear_stale", lambda *_: False),
+        override(SlotLocks, "clear_stale", lambda *_: False),
         OFF,
         intents=1,
         faults=1,
@@ -409,21 +410,21 @@ MUTATIONS = {
         _disable_optimistic_locking, OFF, intents=1, faults=1, expected_violation="moves from"
     ),
     "a machine that may have been powered on is shut down when its claim ends": Mutation(
-        _override(snapshot, "needs_shutdown", lambda *_, **__: False),
+        override(snapshot, "needs_shutdown", lambda *_, **__: False),
         OFF,
         intents=1,
         faults=1,
         expected_violation="a machine that is on",
     ),
     "a heartbeat counts as stopped only after that was observed": Mutation(
-        _override(HeartbeatTracker, "read", lambda *_, **__: Heartbeat.STOPPED),
+        override(HeartbeatTracker, "read", lambda *_, **__: Heartbeat.STOPPED),
         KUBELET_NOT_READY,
         intents=1,
         faults=0,
         expected_violation="a machine that is on",
     ),
     "a claim is finalized only after its machine is confirmed off": Mutation(
-        _override(
+        override(
             claim_cleanup,
             "can_finalize_claim",
             lambda value: matching_rule(value).name in {RuleName.RELEASED_OFF, RuleName.ENDED_OFF},
@@ -434,7 +435,7 @@ MUTATIONS = {
         expected_violation="that is on",
     ),
     "an unknown heartbeat does not count as stopped": Mutation(
-        _override(SlotSnapshot, "is_kubelet_stopped", True),
+        override(SlotSnapshot, "is_kubelet_stopped", True),
         FALSE_SHUTDOWN,
         intents=0,
         faults=1,
@@ -451,7 +452,7 @@ MUTATIONS = {
         _ignore_competing_claims, TWO_CLAIMS, intents=0, faults=1, expected_violation="two claims are active"
     ),
     "a machine is given time to shut down": Mutation(
-        _override(SlotSnapshot, "settle_until", lambda _: None),
+        override(SlotSnapshot, "settle_until", lambda _: None),
         READY,
         intents=1,
         faults=0,
@@ -461,38 +462,38 @@ MUTATIONS = {
         _override_input(shutdown_in_flight=False), READY, intents=1, faults=0, expected_violation="just powered"
     ),
     "a shutdown attempt is counted before its Job is unsuspended": Mutation(
-        _override(ClaimStatusWriter, "record_shutdown_attempt", lambda self, owner, *_: owner),
+        override(ClaimStatusWriter, "record_shutdown_attempt", lambda self, owner, *_: owner),
         READY,
         intents=1,
         faults=0,
         expected_violation="without being counted",
     ),
     "the number of shutdown attempts in a row is limited": Mutation(
-        _override(attempts, "next_attempt_or_retry_at", lambda count, *_: count + 1),
+        override(attempts, "next_attempt_or_retry_at", lambda count, *_: count + 1),
         READY,
         intents=1,
         faults=1,
         expected_violation="in a row",
     ),
     "a claim fails if it is not ready by its deadline": Mutation(
-        _override(active_claim, "is_past_deadline", lambda *_: False),
+        override(active_claim, "is_past_deadline", lambda *_: False),
         NEVER_JOINS,
         intents=0,
         faults=1,
         expected_violation="past its deadline",
     ),
     "a ready claim fails when its machine's heartbeat stops": Mutation(
-        _override(active_claim, "check_heartbeat", lambda *_: None),
+        override(active_claim, "check_heartbeat", lambda *_: None),
         READY,
         intents=0,
         faults=1,
         expected_violation="stays ready",
     ),
     "Nodes of powered-off machines are deleted": Mutation(
-        _override(NodeWriter, "delete", lambda *_: None), READY, intents=1, faults=0, expected_violation="node object"
+        override(NodeWriter, "delete", lambda *_: None), READY, intents=1, faults=0, expected_violation="node object"
     ),
     "the slot's pending shutdown is carried out after its claim is force-deleted": Mutation(
-        _override(snapshot, "find_orphaned_shutdown", lambda *_: None),
+        override(snapshot, "find_orphaned_shutdown", lambda *_: None),
         NEVER_JOINS,
         intents=0,
         faults=0,
@@ -503,7 +504,7 @@ MUTATIONS = {
         _identify_jobs_by_labels, OFF, intents=1, faults=1, expected_violation="while Job", manual_changes=1
     ),
     "a finalizer that was removed from a claim is restored": Mutation(
-        _override(active_claim, "_is_finalizer_missing", lambda *_: False),
+        override(active_claim, "_is_finalizer_missing", lambda *_: False),
         READY,
         intents=0,
         faults=0,
@@ -511,7 +512,7 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "a finalizer that was removed from a slot is restored": Mutation(
-        _override(pending_shutdown, "_needs_finalizer", lambda *_: False),
+        override(pending_shutdown, "_needs_finalizer", lambda *_: False),
         READY,
         intents=0,
         faults=0,
@@ -519,7 +520,7 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "Jobs that were tampered with are deleted": Mutation(
-        _remove_from(slot_controller, "REPAIR_STEPS", slot_cleanup.delete_tampered_jobs),
+        remove_from(slot_controller, "REPAIR_STEPS", slot_cleanup.delete_tampered_jobs),
         UNWANTED,
         intents=0,
         faults=0,
@@ -527,7 +528,7 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "a machine is given time to shut down even if its shutdown Job was deleted": Mutation(
-        _override(SlotSnapshot, "missing_shutdown_job", ""),
+        override(SlotSnapshot, "missing_shutdown_job", ""),
         UNWANTED,
         intents=0,
         faults=0,
@@ -538,7 +539,7 @@ MUTATIONS = {
         _skip_template_precondition, OFF, intents=0, faults=1, expected_violation="a second power-on", manual_changes=1
     ),
     "a missing shutdown record is restored": Mutation(
-        _override(annotation_repair, "_repair_shutdown_record", lambda *_: None),
+        override(annotation_repair, "_repair_shutdown_record", lambda *_: None),
         UNWANTED,
         intents=0,
         faults=1,
@@ -601,28 +602,28 @@ MUTATIONS = {
         _override_schedule_input(skipped=False), SCHEDULED, intents=1, faults=0, expected_violation="dismissed"
     ),
     "a machine stays on for its grace period": Mutation(
-        _override(schedule_snapshot.ScheduleSnapshot, "in_grace_period", False),
+        override(schedule_snapshot.ScheduleSnapshot, "in_grace_period", False),
         SCHEDULED_WITH_POD,
         intents=1,
         faults=0,
         expected_violation="grace",
     ),
     "a grace period does not restart": Mutation(
-        _override(grace, "_recorded_start", lambda *_: None),
+        override(grace, "_recorded_start", lambda *_: None),
         SCHEDULED_WITH_POD,
         intents=1,
         faults=0,
         expected_violation="long after",
     ),
     "a schedule records a shutdown in its status before it continues": Mutation(
-        _override(schedule_snapshot.ScheduleSnapshot, "must_store_shutdown_start", False),
+        override(schedule_snapshot.ScheduleSnapshot, "must_store_shutdown_start", False),
         WINDOW_CLOSED,
         intents=1,
         faults=1,
         expected_violation="no claim requests",
     ),
     "a schedule keeps a claim that was forced outside its window": Mutation(
-        _override(slot_backend, "ignores_schedule", lambda _: False),
+        override(slot_backend, "ignores_schedule", lambda _: False),
         WINDOW_OPENS,
         intents=2,
         faults=0,
@@ -632,7 +633,7 @@ MUTATIONS = {
         _end_foreign_claims, NEW_SCHEDULE, intents=1, faults=0, expected_violation="without a reason"
     ),
     "only one schedule controls a slot": Mutation(
-        _override(SlotBackend, "_slot_conflict", lambda *_: None),
+        override(SlotBackend, "_slot_conflict", lambda *_: None),
         TWO_SCHEDULES,
         intents=0,
         faults=0,
@@ -642,14 +643,14 @@ MUTATIONS = {
         _ignore_obstacle(ObstacleKind.EXHAUSTED), FAILING, intents=0, faults=0, expected_violation="whose boots fail"
     ),
     "a scheduled machine is protected from scale-down": Mutation(
-        _override(SlotBackend, "maintain", lambda *_: BackendResult()),
+        override(SlotBackend, "maintain", lambda *_: BackendResult()),
         NEW_SCHEDULE,
         intents=0,
         faults=0,
         expected_violation="the autoscaler may take",
     ),
     "scale-down protection is removed when the schedule is deleted": Mutation(
-        _override(SlotBackend, "clean_up", lambda *_: BackendResult()),
+        override(SlotBackend, "clean_up", lambda *_: BackendResult()),
         NEW_SCHEDULE,
         intents=1,
         faults=0,

@@ -18,6 +18,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, ReclaimCondition, SlotCondition
+from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 
@@ -89,6 +90,11 @@ class Stored:
     @cached_property
     def model(self):
         return KINDS[self.kind].from_json(self.body)
+
+    @cached_property
+    def summary(self):
+        """The pod as wake on demand reads it."""
+        return PodSummary.from_json(self.body)
 
     @cached_property
     def older(self):
@@ -247,6 +253,8 @@ RETURN_TICKS = 2
 """Ticks that a machine stays on after its owner returns it."""
 CORDON_PAUSE_TICKS = 2
 """Ticks for which a user's cordon pauses a startup."""
+UPS_TICKS = 2
+"""Ticks from the return of mains power until the pool resumes. No other timer of the UPS is longer."""
 FLAPPING_TICKS = 3
 """Ticks over which shutdown Jobs are counted to detect flapping."""
 
@@ -284,6 +292,8 @@ def _conditions(status, timed=None, keep=None):
         if entry["type"] == timed and "lastTransitionTime" in entry:
             kept["lastTransitionTime"] = entry["lastTransitionTime"]
             kept = _capped(kept, lastTransitionTime=8)
+        if (entry["type"], entry["status"]) == (ClaimCondition.IDLE, "True"):
+            kept = _capped({**kept, "lastTransitionTime": entry["lastTransitionTime"]}, lastTransitionTime=1)
         entries.append(kept)
     return sorted(entries, key=lambda entry: entry["type"])
 
@@ -311,6 +321,8 @@ def _normalize_slot(body):
         annotations = {**annotations, names.ANNOTATION_SHUTDOWN_RECORD: text}
     if (power_on := annotations.get(names.ANNOTATION_POWERED_ON, CORRUPT)) != CORRUPT:
         annotations = {**annotations, names.ANNOTATION_POWERED_ON: _normalize_power_on(json.loads(power_on))}
+    if (wake := annotations.get(names.ANNOTATION_MAINTENANCE, CORRUPT)) != CORRUPT:
+        annotations = {**annotations, names.ANNOTATION_MAINTENANCE: _normalize_maintenance(json.loads(wake))}
     if names.ANNOTATION_LAST_RECLAIM in annotations:
         text = _TIMESTAMP_PATTERN.sub(_TIMESTAMPS[OLDEST], annotations[names.ANNOTATION_LAST_RECLAIM])
         annotations = {**annotations, names.ANNOTATION_LAST_RECLAIM: text}
@@ -326,6 +338,21 @@ def _normalize_power_on(record):
     return json.dumps(_capped(record, since=7), separators=(",", ":"))
 
 
+def _normalize_maintenance(record):
+    """Serialize a maintenance record. A machine that was on never becomes due again, so that a run can end."""
+    is_overdue = _AGES[record["offSince"]] >= OLDEST
+    return json.dumps(_capped(record, offSince=OLDEST if is_overdue else 0, missedAt=0), separators=(",", ":"))
+
+
+def _normalize_group(body):
+    """Keep only the status of the UPS, with its times reduced to the timer that is running."""
+    ups = body.get("status", {}).get("ups")
+    if ups is None:
+        return {"metadata": body["metadata"], "spec": body["spec"]}
+    since = UPS_TICKS if ups["state"] in ("OnBattery", "Recovering") else 0
+    return {**body, "status": {"ups": _capped(ups, since=since, unreachableSince=0)}}
+
+
 def _normalize_claim(body):
     status = {key: value for key, value in body.get("status", {}).items() if key not in ("message", "energy")}
     status["conditions"] = _conditions(status, timed=ClaimCondition.MACHINE_OBSERVED_OFF)
@@ -334,7 +361,7 @@ def _normalize_claim(body):
     )
     if "readyAt" in status:
         status["readyAt"] = _TIMESTAMPS[OLDEST]
-    spec = {**body["spec"], "requestedAt": _TIMESTAMPS[OLDEST]}
+    spec = {**_capped(body["spec"], expiresAt=0), "requestedAt": _TIMESTAMPS[OLDEST]}
     if status.get("phase") in ("ready", "failed", "completed") and spec.get("deadlineAt"):
         spec["deadlineAt"] = _TIMESTAMPS[OLDEST]
     metadata = _by_window(body["metadata"], "deletionTimestamp")
@@ -434,6 +461,7 @@ def _normalize_reclaim(body):
 
 
 _NORMALIZERS = {
+    "Group": _normalize_group,
     "Node": _normalize_slot,
     "NodeClaim": _normalize_claim,
     "Job": _normalize_job,

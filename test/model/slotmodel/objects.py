@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.runtime.client.patch import merge
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT
 from slotmodel.object_store import store, timestamp_ago
 from slotmodel.system_under_test import BOOT_WINDOW_TICKS
@@ -92,6 +93,11 @@ _REASONS = {"True": "KubeletReady", "False": "KubeletNotReady", "Unknown": "Node
 def _ready(status, reason=""):
     """Build the Ready condition. Its transition time is not modelled, because it only adds evidence of a suspend."""
     return {"type": "Ready", "status": status, "reason": reason or _REASONS[status]}
+
+
+def with_annotation(entry, key, value):
+    """Return the object with the annotation set, or removed if the value is None."""
+    return store(entry.kind, merge(entry.body, {"metadata": {"annotations": {key: value}}}))
 
 
 def with_ready(entry, status, reason=""):

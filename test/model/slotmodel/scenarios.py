@@ -7,10 +7,11 @@ import json
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
 from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
 from slotmodel import objects, owner, workload
-from slotmodel.fake_api import NAMESPACE, SLOT
-from slotmodel.object_store import OLDEST, REQUEST_TIMES, store, timestamp_ago
+from slotmodel.fake_api import NAMESPACE, SLOT, UPS_READING
+from slotmodel.object_store import OLDEST, REQUEST_TIMES, TICK, UPS_TICKS, store, time_ago, timestamp_ago
 from slotmodel.schedule_clock import WindowState
 from slotmodel.schedules import KIND, schedule, toggle_window
 from slotmodel.state import State
@@ -83,7 +84,7 @@ def _unwanted():
 def _running_and_cordoned():
     """A claim that finds its machine running, with a node that a user has cordoned."""
     node = objects.with_cordon(objects.node(), cordoned=True)
-    slot = _with_annotation(_unwanted().find("Node", SLOT), names.ANNOTATION_POWERED_ON, '{"state":"OnByUser"}')
+    slot = objects.with_annotation(_unwanted().find("Node", SLOT), names.ANNOTATION_POWERED_ON, '{"state":"OnByUser"}')
     return _unwanted().put(slot, node, objects.claim("a").older)._replace(powered_on_by_user=True)
 
 
@@ -240,8 +241,8 @@ def _just_returned():
         "returns": 1,
     }
     return state.put(
-        _with_annotation(slot, names.ANNOTATION_LAST_RECLAIM, handled),
-        _with_annotation(
+        objects.with_annotation(slot, names.ANNOTATION_LAST_RECLAIM, handled),
+        objects.with_annotation(
             store(KIND, {**machine.body, "status": {**machine.body["status"], "reclaim": reclaim_status}}),
             ANNOTATION_RECLAIM_DISABLED,
             f"node/{before}",
@@ -249,12 +250,38 @@ def _just_returned():
     )
 
 
-def _with_annotation(entry, key, value):
-    metadata = entry.body["metadata"]
-    return store(
-        entry.kind,
-        {**entry.body, "metadata": {**metadata, "annotations": {**metadata.get("annotations", {}), key: value}}},
-    )
+_UPS = {"nut": {"address": "ups", "name": "rack"}, "shedAfter": f"{TICK}s", "resumeAfter": f"{UPS_TICKS * TICK}s"}
+
+
+def _with_group_spec(state, **spec):
+    body = state.find("Group", "pool").body
+    return state.put(store("Group", {**body, "spec": {**body["spec"], **spec}}))
+
+
+def _with_ups(state, reading="mains"):
+    """Give the pool a UPS that was on mains power when the operator last read it."""
+    body = _with_group_spec(state, ups=_UPS | {"drainTimeout": "0s"}).find("Group", "pool").body
+    group = store("Group", {**body, "status": {"ups": {"state": "Mains", "since": timestamp_ago()}}})
+    return state.put(objects.with_annotation(group, UPS_READING, reading))
+
+
+def _requested_by(call, state):
+    """Change the source of claim "a"."""
+    body = state.find("NodeClaim", "a").body
+    return state.put(store("NodeClaim", {**body, "spec": {**body["spec"], "request": {"call": call, "group": "pool"}}}))
+
+
+def _woken():
+    """A machine that wake on demand has powered on, and on which a pod may be scheduled."""
+    state = _with_group_spec(_requested_by(Call.WAKE_ON_DEMAND, _ready()), wakeOnDemand={"idleTimeout": f"{TICK}s"})
+    return state._replace(created_names=state.created_names | {workload.HAS_WORKLOAD})
+
+
+def _overdue():
+    """A machine that is due for a maintenance wake, which lasts one tick. Claims count as ready since `OLDEST`."""
+    spec = {"afterOff": f"{OLDEST * TICK}s", "duration": f"{(OLDEST + 1) * TICK}s"}
+    slot = objects.slot(**{names.ANNOTATION_MAINTENANCE: MaintenanceRecord(time_ago(OLDEST)).serialize()})
+    return _with_group_spec(_powered_off().put(slot), maintenance=spec)
 
 
 STARTS = {
@@ -286,4 +313,20 @@ STARTS = {
     "an owner's machine that is reclaimed": _just_reclaimed,
     "an owner's machine that has just returned": _just_returned,
     "a manually reclaimed machine": lambda: owner.with_reclaim(_ready()),
+    "a new manual claim with a UPS": lambda: _with_ups(_requested_by(Call.MANUAL, _new_claim())),
+    "a manual claim with a pod on a low battery": lambda: _with_ups(
+        workload.with_pod(_requested_by(Call.MANUAL, _ready()), has_budget=True), "low battery"
+    ),
+    "a machine on schedule on a low battery": lambda: _with_ups(_on_schedule(), "low battery"),
+    "an owner's machine in use with a UPS": lambda: _with_ups(
+        _owned(_powered_off().put(objects.claim("a").older))._replace(
+            power=True, ticks_since_heartbeat=0, powered_on_by_user=True, created_names=frozenset({"a"})
+        )
+    ),
+    "a woken machine with a pod": lambda: _with_ups(workload.with_pod(_woken())),
+    "a woken machine that is idle": _woken,
+    "an overdue machine with a UPS": lambda: _with_ups(_overdue()),
+    "an overdue machine with wake on demand": lambda: _with_group_spec(
+        _overdue()._replace(created_names=frozenset({workload.HAS_WORKLOAD})), wakeOnDemand={"idleTimeout": f"{TICK}s"}
+    ),
 }

@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
 from homelab_api.v2alpha1 import Call, ClaimPhase
 from homelab_autoscaler.claim import attempts
-from slotmodel import owner, schedules
+from slotmodel import opt_in, owner, schedules
 from slotmodel.fake_api import NODE, SLOT, WORKLOAD
 from slotmodel.object_store import GRACE_TICKS, NOW
 from slotmodel.objects import is_ready
@@ -96,7 +96,8 @@ def _check_schedule_followed(state, requesting_claims):
     if governed is not None and not schedules.may_keep_claim(state):
         return f"claim {governed.name} stays though no window is open"
     needs_claim = schedules.should_claim(state) and not state.window.dismissed and not state.all("NodeReclaim")
-    return "no claim requests the machine in its window" if needs_claim and not requesting_claims else ""
+    is_missing = needs_claim and not requesting_claims and not opt_in.is_shed(state.objects)
+    return "no claim requests the machine in its window" if is_missing else ""
 
 
 def _check_scale_down_protection(state, requesting_claims):

@@ -11,6 +11,7 @@ from slotmodel.object_store import (
     ADDED_REQUEST_TIME,
     CORRUPT,
     NODE_OLD,
+    OLDEST,
     REQUEST_TIMES,
     SHUTDOWN_OLD,
     Stored,
@@ -142,7 +143,25 @@ def _normalize_claim_ages(objects):
         if claim.age <= rank and not claim.startup_ended:
             break  # Younger claims could otherwise overtake this one.
         changed[claim] = claim.with_age(rank)
+    changed |= _follow_maintenance_claim(objects, changed)
     return tuple(changed.get(entry, entry) for entry in objects) if changed else objects
+
+
+def _follow_maintenance_claim(objects, changed):
+    """Return the change of the slot's maintenance record, which identifies its claim by the creation time."""
+    slot = next(entry for entry in objects if entry.kind == "Node")
+    annotations = slot.body["metadata"]["annotations"]
+    record = json.loads(annotations.get(names.ANNOTATION_MAINTENANCE, "{}"))
+    if "wakeAt" not in record:
+        return {}
+    claims = (entry for entry in objects if entry.kind == "NodeClaim" and entry.age == age_of(record["wakeAt"]))
+    wake = next((entry for entry in claims if entry.body["spec"]["request"]["call"] == "Maintenance"), None)
+    record["wakeAt"] = timestamp_ago(changed.get(wake, wake).age if wake else OLDEST)
+    metadata = {
+        **slot.body["metadata"],
+        "annotations": {**annotations, names.ANNOTATION_MAINTENANCE: json.dumps(record)},
+    }
+    return {slot: store(slot.kind, {**slot.body, "metadata": metadata})}
 
 
 _SHUTDOWN_JOB_NAME = re.compile(r"s-shutdown-(\d+)")
@@ -165,12 +184,12 @@ def _renumber_shutdown_jobs(objects):
 
 
 CLAIM_NAMES = ("s-p", "s-q", "s-r")
-"""Names that schedule claims use in rotation. No more than three exist at once."""
+"""Names that the operator's claims use in rotation. No more than three exist at once."""
 _CLAIM_NAME = re.compile(r"\bs-[pqr]\b")
 
 
 def _normalize_claim_names(state):
-    """Rotate the names of schedule claims so that the last ended claim has the first name."""
+    """Rotate the names of the operator's claims so that the last ended claim has the first name."""
     last = by_kind(state.objects)["Node"][0].body["status"].get("lastClaim", {}).get("name")
     offset = CLAIM_NAMES.index(last) if last in CLAIM_NAMES else 0
     if not offset:
@@ -384,7 +403,7 @@ class State(NamedTuple):
             state = self._replace(objects=objects, history=history, ticks_since_heartbeat=ticks_since_heartbeat)
         if state.generation:
             state = _leaders_in_order(state)
-        return state if state.window is None else _normalize_claim_names(state)
+        return _normalize_claim_names(state)
 
     def reconciles(self):
         """Return the leader's reconciles in the order in which they run.
@@ -397,6 +416,9 @@ class State(NamedTuple):
         return keys
 
     def _reconcile_keys(self):
+        spec = self.all("Group")[0].body["spec"]
+        if "ups" in spec:
+            yield "ups"
         yield "slot"
         yield from (f"claim {entry.name}" for entry in self.objects if entry.kind == "NodeClaim")
         if self.monitoring:
@@ -407,6 +429,10 @@ class State(NamedTuple):
             yield "request"
         if self.all("NodeReclaim"):
             yield "reclaim"
+        if "wakeOnDemand" in spec:
+            yield "idle"
+        if "maintenance" in spec:
+            yield "maintenance"
 
     def find(self, kind, name):
         return next((entry for entry in self.all(kind) if entry.name == name), None)

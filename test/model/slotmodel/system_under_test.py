@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+import math
 import sys
 import traceback
 from datetime import timedelta
 from functools import cache
 from types import SimpleNamespace
 
+from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE
+
 from homelab_api import conditions
+from homelab_api.core import CoreNode
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.claim import create
 from homelab_autoscaler.claim import names as claim_names
 from homelab_autoscaler.controllers import setup
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.slot.dry_run import _Prediction
+from homelab_autoscaler.demand.cluster import POOL_KINDS, ClusterView
+from homelab_autoscaler.demand.pods import PodSummary
 from homelab_autoscaler.lifecycle import pause, snapshot_readers
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.lock import LockHeldError
@@ -36,6 +42,8 @@ from slotmodel.fake_api import (
     NAMESPACE,
     NODE,
     SLOT,
+    UPS_READING,
+    WORKLOAD,
     ModelCache,
     ModelClient,
     ModelClock,
@@ -127,6 +135,25 @@ class _Manager:
         reconciler = getattr(reconciler, "inner", reconciler)
         self.reconcilers[spec.name] = getattr(reconciler, "_inner", reconciler)
         return SimpleNamespace(enqueue=lambda request: None)
+
+
+class _UpsReader:
+    """Reads the UPS from the Group's annotation, so that the reading is part of the state."""
+
+    def latest(self, group):
+        results = {"mains": MAINS, "battery": BATTERY, "low battery": LOW_BATTERY, "unreachable": UNREACHABLE}
+        return results[group.metadata.annotations[UPS_READING]]
+
+    def subscribe(self, on_change):
+        del on_change
+
+
+def _cluster_view(manager, context):
+    """Return what wake on demand sees in its caches."""
+    pods = [entry.summary for entry in context.cached(WORKLOAD).values() if entry.kind == WORKLOAD]
+    return ClusterView(
+        {kind: manager.cache.lister(kind).list() for kind in (*POOL_KINDS, CoreNode)} | {PodSummary: pods}
+    )
 
 
 def _memoize_pure_functions(patch):
@@ -235,7 +262,12 @@ class SystemUnderTest:
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
         patch.setattr(Ejector, "_start_or_check_timeout", lambda ejector, uid: self.context.are_pods_late())
         manager = _Manager(self.context)
-        deps = setup.setup_controllers(manager, SETTINGS, ControllerOptions(namespace=NAMESPACE))
+        deps = setup.setup_controllers(
+            manager, SETTINGS, ControllerOptions(namespace=NAMESPACE, ups_reader=_UpsReader())
+        )
+        deps.checked_ups.add((NAMESPACE, "pool"))  # The model's UPS answers at once, also after a restart.
+        deps.workloads.view = lambda: _cluster_view(manager, self.context)
+        self._pool_reconcilers = {name: manager.reconcilers[name] for name in ("ups", "idle", "maintenance")}
         self._slot = manager.reconcilers["slot"]
         self._claim = manager.reconcilers["claim"]
         self._schedule = manager.reconcilers["schedule"]
@@ -263,6 +295,7 @@ class SystemUnderTest:
     def _reset_memory(self):
         self._heartbeats._history = _LazyLeaseHistory(self.context)
         self._heartbeats._recent_samples = {}
+        self._pool_reconcilers["idle"]._next_plan_at = -math.inf
         for in_memory_state in self._in_memory_states:
             in_memory_state.clear()
 
@@ -276,7 +309,8 @@ class SystemUnderTest:
         to a different search state.
 
         Args:
-            reconcile_key: "slot", "monitor", "reclaim", "request", "claim NAME" or "schedule NAME".
+            reconcile_key: "slot", "monitor", "reclaim", "request", "ups", "idle", "maintenance", "claim NAME" or
+                "schedule NAME".
 
         Returns:
             The heartbeat memory afterwards, or None if the reconcile did not read it.
@@ -289,6 +323,8 @@ class SystemUnderTest:
                 self._reclaim.reconcile(Request(NAMESPACE, SLOT))
             elif reconcile_key == "request":
                 self._request.reconcile(Request("", NODE))
+            elif reconcile_key in self._pool_reconcilers:
+                self._pool_reconcilers[reconcile_key].reconcile(Request(NAMESPACE, "pool"))
             elif reconcile_key == "monitor":
                 if self._monitor(NAMESPACE, SLOT) is not None:
                     self.context.monitoring = True

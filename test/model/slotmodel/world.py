@@ -7,11 +7,11 @@ yield the alternatives.
 from __future__ import annotations
 
 from homelab_api import names
-from slotmodel import invariants, owner, schedules, workload
+from slotmodel import invariants, opt_in, owner, schedules, workload
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT, WORKLOAD
 from slotmodel.object_store import TICK, age_of, store, timestamp_ago
 from slotmodel.objects import claim, is_cordoned_by_user, is_ready, is_reported, node, with_cordon, with_ready
-from slotmodel.state import STALE_LEADER_TICKS, PowerOff
+from slotmodel.state import CLAIM_NAMES, STALE_LEADER_TICKS, PowerOff
 from slotmodel.system_under_test import HEARTBEAT_TIMEOUT_TICKS, JOB_TTL, NODE_LAG, SETTINGS
 
 COMPONENTS = ("gc", "jobs", "images", "pods", "kubelet", "nodes")
@@ -283,16 +283,18 @@ def intents(state):
     yield from _claim_intents(state) if state.window is None else schedules.intents(state)
     yield from owner.intents(state)
     yield from workload.intents(state)
+    yield from opt_in.intents(state)
     core_node = state.find("CoreNode", NODE)
     if core_node is not None and is_cordoned_by_user(core_node):
         yield "a user uncordons the node", state.put(with_cordon(core_node, cordoned=False))
 
 
 def _claim_intents(state):
-    for name in ("a", "b"):
+    for name in ("a", "b", *CLAIM_NAMES):
         found = state.find("NodeClaim", name)
         if found is None:
-            if name not in state.created_names and (name == "a" or "a" in state.created_names):
+            is_next = name == "a" or (name == "b" and "a" in state.created_names)
+            if is_next and name not in state.created_names:
                 yield (
                     f"claim {name} is created",
                     state.put(claim(name))._replace(created_names=state.created_names | {name}),

@@ -189,7 +189,7 @@ class VirtualCluster:
         self._changed: asyncio.Event | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self.operator: VirtualOperator | None = None
-        self.ups = FakeUps()
+        self.ups = FakeUps(self.time.now)
         self.assembly = ControllerOptions(
             namespace=NAMESPACE,
             jobs=JobOptions(driver_image=lambda: "manager"),

@@ -124,6 +124,7 @@ class FaultyCluster(VirtualCluster):
             settings=self.settings,
             requests=[write for injector in self.injectors for write in injector.writes],
             predictions=self.predictions,
+            on_battery=self.ups.on_battery,
             logs=[event.message for event in self.reported],
             **details,
         )

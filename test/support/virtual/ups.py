@@ -11,23 +11,30 @@ UNREACHABLE = ReadFailure(FailureReason.CONNECTION_FAILED, "cannot connect to up
 
 
 class FakeUps:
-    """A `UpsReader` that gives every pool the same result."""
+    """A `UpsReader` that gives every pool the same result.
 
-    def __init__(self):
-        self._result = MAINS
+    Attributes:
+        on_battery: When each result began, and whether it shows that the UPS is on battery.
+    """
+
+    def __init__(self, now):
+        self.result = MAINS
+        self.on_battery = []
+        self._now = now
         self._groups = set()
         self._subscribers = []
 
     def report(self, result):
         """Change the result. None means that the first attempt is still running."""
-        self._result = result
+        self.result = result
+        self.on_battery.append((self._now(), isinstance(result, Reading) and result.on_battery))
         for on_change in self._subscribers:
             for namespace, name in sorted(self._groups):
                 on_change(namespace, name)
 
     def latest(self, group):
         self._groups.add((group.namespace, group.name))
-        return self._result
+        return self.result
 
     def forget(self, namespace, name):
         self._groups.discard((namespace, name))

@@ -1,8 +1,9 @@
 """Monitors that check the operator's guarantees against the record of a run.
 
 Each monitor sees every recorded entry in order, together with the cluster state at that moment. It never queries the
-operator. Violations start with the monitor's ID: S for safety, L for liveness, H for schedules and R for reclaims.
-Every monitor needs a unit test that makes it report a violation. See docs/design/crash-safety.md.
+operator. Violations start with the monitor's ID: S for safety, L for liveness, H for schedules, R for reclaims, U for
+the UPS and W for wakes. Every monitor needs a unit test that makes it report a violation. See
+docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -36,6 +37,8 @@ from harness.monitors.reclaims import (
 )
 from harness.monitors.schedules import ClaimKeptDuringWindow, NoClaimLeftBehind, OffOutsideWindow, OneClaimPerWindow
 from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretLeaks, TargetSizeMatchesClaims
+from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedClaimsReturn, ShedsOnlyWhatItMay
+from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
 from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
 
 if TYPE_CHECKING:
@@ -75,6 +78,12 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     ScheduleToggledOncePerRequest,
     ReclaimRequestsProcessed,
     NoReclaimWithoutPowerButton,
+    ShedsOnlyWhatItMay,
+    NoClaimOrShutdownBeforeResume,
+    ShedClaimsReturn,
+    IdleReleaseSparesNeededPods,
+    WakesOnlyForPod,
+    MaintenanceTakesTurns,
 )
 
 

@@ -62,6 +62,7 @@ class RunHistory:
         requests: The write requests of all managers.
         targets: The target sizes that the provider returned.
         predictions: What dry runs predicted.
+        on_battery: When the UPS changed its report, and whether it then reported that it is on battery.
         logs: Log lines of the managers.
         fault_at: When the fault was injected, or None.
         ended_at: When the scenario finished, or None if it did not.
@@ -75,6 +76,7 @@ class RunHistory:
     requests: Sequence[WriteRequest] = ()
     targets: Sequence[TargetRead] = ()
     predictions: Sequence[Prediction] = ()
+    on_battery: Sequence[tuple[datetime, bool]] = ()
     logs: Sequence[str] = ()
     fault_at: datetime | None = None
     ended_at: datetime | None = None
@@ -174,6 +176,17 @@ def is_deleting(body: JsonObject) -> bool:
 
 def requests_machine(claim: JsonObject) -> bool:
     return phase(claim) in ACTIVE_PHASES and not is_deleting(claim)
+
+
+def release_reason(entry: RecordEntry) -> str:
+    """Return the reason if this entry deletes or completes a claim that requested its machine. Otherwise return ""."""
+    if not isinstance(entry, ObjectChange) or entry.kind != "claim" or entry.before is None:
+        return ""
+    if not requests_machine(entry.before):
+        return ""
+    if entry.after is None or is_deleting(entry.after):
+        return annotations(entry.before).get(names.ANNOTATION_END_REASON, Reason.DELETED_BY_HAND.value)
+    return str(entry.after["status"]["reason"]) if phase(entry.after) == "completed" else ""
 
 
 def is_committed(claim: JsonObject | None) -> bool:

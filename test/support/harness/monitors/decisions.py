@@ -16,7 +16,15 @@ from harness.monitors.base import (
     phase,
     unsuspended_job,
 )
-from harness.monitors.ground_truth import GroundTruthMonitor, group_of, is_frozen, node_of, node_ready
+from harness.monitors.ground_truth import (
+    GroundTruthMonitor,
+    group_of,
+    is_frozen,
+    is_on_battery,
+    node_of,
+    node_ready,
+    ups_state,
+)
 from harness.monitors.power import MANUAL_SENDER
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
@@ -133,9 +141,9 @@ class NoPowerCycleWhileRequested(UnsuspendMonitor):
 class NoCommandWithoutReason(UnsuspendMonitor):
     """No Job is unsuspended after its reason has ended or while its pool is frozen.
 
-    The reason for a startup is a claim that is active, has not expired and is allowed by the slot's schedule. The
-    reason for a shutdown is that nothing requests the running machine. If the reason ends while the Job's pod is still
-    starting, the Job must not send its command.
+    The reason for a startup is a claim that is active, has not expired and is allowed by the slot's schedule. It
+    does not apply during a power cut. The reason for a shutdown is that nothing requests the running machine. If the
+    reason ends while the Job's pod is still starting, the Job must not send its command.
     """
 
     guarantee = "S15"
@@ -170,6 +178,8 @@ class NoCommandWithoutReason(UnsuspendMonitor):
     def _objection(self, job: JsonObject, at: datetime, state: ReplayState) -> str:
         slot = job_slot(job)
         if job_type(job) == names.JOB_TYPE_STARTUP:
+            if is_on_battery(slot, at, state) or ups_state(slot, state) in {"OnBattery", "Shedding", "Recovering"}:
+                return "its pool has a power cut"
             claim = next((claim for claim in state.claims(slot) if claim["metadata"]["uid"] == owner_uid(job)), None)
             return self.why_claim_ended(claim, at, state) if claim else "its claim is gone"
         requester = self.requester(slot, at, state) if node_ready(slot, state) == "True" else ""
@@ -200,14 +210,15 @@ class NoPodPoweredOffUnevicted(Monitor):
             return
         node = (node_of(entry.machine, state) or {})["metadata"]["name"]
         for pod in state.all("pod"):
-            if pod["spec"].get("nodeName") != node or not _needs_eviction(pod):
+            if pod["spec"].get("nodeName") != node or not needs_eviction(pod):
                 continue
             is_new = entry.at < self._bound_at[pod["metadata"]["uid"]] + _REACTION_TIME
             if not is_new and not _removal_was_attempted(pod, entry.at, state):
                 yield f"{entry.sender} powered {entry.machine} off without evicting pod {pod['metadata']['name']}"
 
 
-def _needs_eviction(pod: JsonObject) -> bool:
+def needs_eviction(pod: JsonObject) -> bool:
+    """Return whether a drain has to remove the pod."""
     owner_kinds = {owner.get("kind") for owner in pod["metadata"].get("ownerReferences") or []}
     belongs_to_node = "DaemonSet" in owner_kinds or names.ANNOTATION_MIRROR_POD in annotations(pod)
     return not belongs_to_node and not is_deleting(pod) and phase(pod) not in {"Succeeded", "Failed"}

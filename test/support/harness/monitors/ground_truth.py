@@ -196,6 +196,8 @@ class GroundTruthMonitor(Monitor):
         facts = self.facts[slot]
         if self.is_power_off_ordered(slot, state) or facts.failed_startup or reclaims(slot, state):
             return ""
+        if is_shed(slot, state):
+            return ""
         for claim in state.claims(slot):
             if not self.why_claim_ended(claim, at, state):
                 return f"claim {claim['metadata']['name']}"
@@ -231,6 +233,24 @@ def is_frozen(slot: str, at: datetime, state: ReplayState) -> bool:
         return False
     until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
     return until is None or at < until
+
+
+def ups_state(slot: str, state: ReplayState) -> str:
+    """Return the UPS state that the slot's pool reports, or "" if the pool has no UPS."""
+    group = group_of(slot, state) or {}
+    has_ups = "ups" in group.get("spec", {})
+    return str(((group.get("status") or {}).get("ups") or {}).get("state", "")) if has_ups else ""
+
+
+def is_shed(slot: str, state: ReplayState) -> bool:
+    """Return whether the slot's pool was shed and has not resumed."""
+    return ups_state(slot, state) in {"Shedding", "Recovering"}
+
+
+def is_on_battery(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether the UPS itself reports that the slot's pool is on battery."""
+    reports = [on_battery and since < at for since, on_battery in state.history.on_battery if since <= at]
+    return "ups" in (group_of(slot, state) or {}).get("spec", {}) and reports[-1:] == [True]
 
 
 def _schedules(slot: str, state: ReplayState) -> list[JsonObject]:

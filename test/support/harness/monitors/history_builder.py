@@ -40,6 +40,7 @@ class HistoryBuilder:
         self.requests: list[WriteRequest] = []
         self.targets: list[TargetRead] = []
         self.predictions: list[Prediction] = []
+        self.on_battery: list[tuple[datetime, bool]] = []
         self.logs: list[str] = []
         self.fault_at: datetime | None = None
         self._objects: dict[tuple[str, str], JsonObject] = {}
@@ -162,6 +163,11 @@ class HistoryBuilder:
         self.predictions.append(Prediction(self.now, "m", text))
         return self
 
+    def report_battery(self) -> HistoryBuilder:
+        """Record that the UPS is on battery from now on."""
+        self.on_battery.append((self.now, True))
+        return self
+
     def fault(self) -> HistoryBuilder:
         """Record that the fault is injected now."""
         self.fault_at = self.now
@@ -176,6 +182,7 @@ class HistoryBuilder:
             requests=self.requests,
             targets=self.targets,
             predictions=self.predictions,
+            on_battery=self.on_battery,
             logs=self.logs,
             fault_at=self.fault_at,
             ended_at=ended_at,

@@ -19,6 +19,7 @@ from harness.monitors.base import (
     reclaims,
     unsuspended_job,
 )
+from harness.monitors.ground_truth import is_shed
 from harness.record import ObjectChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
@@ -60,7 +61,7 @@ class NoPowerCommandAfterReclaimRequest(Monitor):
 
 
 class NoPowerOffDuringReturnGrace(Monitor):
-    """A returned machine is not powered off during its grace period, unless a user deletes its claim."""
+    """A returned machine is not powered off during its grace period, unless its claim is deleted or it is shed."""
 
     guarantee = "R2"
 
@@ -73,6 +74,7 @@ class NoPowerOffDuringReturnGrace(Monitor):
             job is not None
             and job_type(job) == names.JOB_TYPE_SHUTDOWN
             and _is_in_return_grace(job_slot(job), entry.at, state)
+            and not is_shed(job_slot(job), state)
         ):
             self._unsuspended_during_grace.add(job["metadata"]["name"])
         if (

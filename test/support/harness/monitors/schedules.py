@@ -206,8 +206,8 @@ class OneClaimPerWindow(Monitor):
 class ClaimKeptDuringWindow(Monitor):
     """The operator does not delete a slot's claim while the window is open. Users and the autoscaler may.
 
-    The operator may delete a duplicate claim, an expired or shed claim and the claim of a deleted slot. A claim can
-    also fail, for example when its startup fails or its machine disappears.
+    The operator may delete a duplicate claim, an expired, idle or shed claim and the claim of a deleted slot.
+    A claim can also fail, for example when its startup fails or its machine disappears.
     """
 
     guarantee = "H4"
@@ -229,7 +229,7 @@ class ClaimKeptDuringWindow(Monitor):
         expires_at = parse_timestamp(entry.before["spec"].get("expiresAt"))
         if not is_open or not slot_exists or other_claims or (expires_at is not None and expires_at <= entry.at):
             return
-        if annotations(entry.before).get(names.ANNOTATION_END_REASON) == "UpsShed":
+        if annotations(entry.before).get(names.ANNOTATION_END_REASON) in {"UpsShed", "Idle"}:
             return
         if state.author(entry) or (entry.deleted and deleted_by_operator(entry.uid, state)):
             yield f"claim {entry.name} was ended by a manager while its window is open"

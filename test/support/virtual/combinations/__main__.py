@@ -15,10 +15,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m virtual.combinations", description=__doc__)
     parser.add_argument("first", type=int, help="the first seed")
     parser.add_argument("count", type=int, nargs="?", default=1, help="the number of seeds")
+    parser.add_argument("--opt-in", action="store_true", help="add wake on demand, a UPS and maintenance wake")
     arguments = parser.parse_args()
     seeds_by_guarantee = defaultdict(list)
     for seed in range(arguments.first, arguments.first + arguments.count):
-        result = run_seed(seed)
+        result = run_seed(seed, opt_in=arguments.opt_in)
         if arguments.count == 1:
             print(result.timeline)
         elif result.violations:

@@ -16,7 +16,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_R
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
-from homelab_autoscaler.claim.sources import MANUAL
+from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.cli.lookup import find_closed_schedule
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
@@ -127,10 +127,10 @@ class Homelab:
     def claim_for_a_while(self, machine: Machine) -> str:
         return self._claim(machine, timedelta(seconds=self._rng.choice((20, 90, 240, 600))))
 
-    def _claim(self, machine: Machine, duration: timedelta | None) -> str:
+    def _claim(self, machine: Machine, duration: timedelta | None, predecessor: NodeClaim | None = None) -> str:
         """Act like `claim --force`, which the webhook rejects under the kill switch or for a claimed slot."""
         cluster, slot = self.cluster, self.cluster.slot(machine.name)
-        if slot is None or self.active_claim(machine) is not None:
+        if slot is None or self.active_claim(machine) != predecessor:
             return ""
         closed = find_closed_schedule(cluster.client, slot, cluster.time.now())
         if closed is not None and closed.kill_switch:
@@ -139,6 +139,7 @@ class Homelab:
             MANUAL,
             expires_at=duration and (cluster.time.now() + duration).replace(microsecond=0),
             annotations={ANNOTATION_OUTSIDE_WINDOW: "true"} if closed else None,
+            handover_from=predecessor and predecessor.uid,
         )
         with contextlib.suppress(SlotUnavailableError):
             ClaimFactory(cluster.client, cluster.clock, cluster.settings).create(slot, request, read_at=None)
@@ -166,6 +167,8 @@ class Homelab:
         if claim is None or claim.deleting or claim.phase != "ready" or node is None or self._is_paused():
             return ""
         if names.ANNOTATION_SCALE_DOWN_DISABLED in node.metadata.annotations or self.cluster.operator is None:
+            return ""
+        if source_of(claim).kept_by_provider or not self.cluster.get(Group, "pool").uses_cluster_autoscaler:
             return ""
         self.cluster.delete_claim(claim, "NodeDeleted")
         machine.claimed_without_end, machine.may_skip_window = False, True

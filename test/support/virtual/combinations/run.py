@@ -14,10 +14,17 @@ import structlog
 from harness import monitors
 
 from homelab_api import names
+from homelab_api.v2alpha1 import Call
+from homelab_api.v2alpha1.demand import WakeFor
+from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from virtual.combinations.homelab import FEATURES, UNDISTURBED_SECONDS, Homelab
+from virtual.combinations.opt_in import HOSTNAME, OPT_IN_FEATURES, OptInHomelab
 from virtual.combinations.timeline import format_timeline
 from virtual.operator import OperatorKilled
 from virtual.runner import FaultyCluster
+from virtual.ups import BATTERY, LOW_BATTERY
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -26,12 +33,13 @@ if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from virtual.combinations.homelab import Machine
 
-_ACTION_COUNT: Final = 12
 _FEATURE_SHARE: Final = 0.55
 """Each seed uses only some features. Otherwise a freeze, a dry run or a reclaim would block most of every run."""
 _PAUSES: Final = (0, 2, 12, 30, 30, 70, 70, 150, 150, 400, 800)
 """Seconds between two actions."""
 _LIVENESS_SECONDS: Final = 3600
+_SHED_SECONDS: Final = 900
+_QUIET_SECONDS: Final = 1200
 _REMOVE_OBSTACLES: Final = (
     Homelab.create_slot,
     Homelab.unfreeze,
@@ -64,13 +72,14 @@ class SeedResult:
         return {line.partition(":")[0] for line in self.violations}
 
 
-def run_seed(seed: int) -> SeedResult:
-    """Run a seed. The same seed and code always give the same result."""
+def run_seed(seed: int, *, opt_in: bool = False) -> SeedResult:
+    """Run a seed, with `OPT_IN_FEATURES` if `opt_in` is set. The same seed and code always give the same result."""
+    scenario_type, homelab_type = (_OptInScenario, OptInHomelab) if opt_in else (_Scenario, Homelab)
     failures = []
     with FaultyCluster(None, 0, armed=False) as cluster, _reproducible(seed):
         cluster.settings = cluster.settings.model_copy(update=_SETTINGS)
         cluster.start_recording()
-        scenario = _Scenario(Homelab(cluster, random.Random(f"homelab {seed}")), random.Random(seed))
+        scenario = scenario_type(homelab_type(cluster, random.Random(f"homelab {seed}")), random.Random(seed))
         try:
             scenario.play()
             scenario.wind_down()
@@ -103,6 +112,8 @@ def _reproducible(seed: int) -> Iterator[None]:
 class _Scenario:
     """Chooses the actions and the pauses between them."""
 
+    action_count = 12
+
     def __init__(self, homelab: Homelab, rng: random.Random) -> None:
         self.homelab = homelab
         self._cluster = homelab.cluster
@@ -117,13 +128,18 @@ class _Scenario:
         homelab.build()
         self._cluster.start()
         actions = [Homelab.create_slot] * 4 + [action for name in features for action in FEATURES[name]]
-        for _ in range(_ACTION_COUNT):
+        actions += self._opt_in()
+        for _ in range(self.action_count):
             was_down = self._cluster.operator is None
             # Most actions are possible only in some states.
             any(self._act(rng.choice(actions), rng.choice(homelab.machines)) for _ in range(20))
             self._pause()
             if was_down and self._cluster.operator is None:
                 self._start_operator()
+
+    def _opt_in(self) -> list[Callable]:
+        """Enable further features, and return their actions."""
+        return []
 
     def _act(self, action: Callable[[Homelab, Machine], str], machine: Machine) -> bool:
         predictions = len(self._cluster.predictions)
@@ -170,15 +186,24 @@ class _Scenario:
             self._act(Homelab.toggle_dry_run, homelab.machines[0])
         if cluster.operator is None:
             self._start_operator()
-        self._until("every machine is in its requested state", self._is_as_requested, _REMOVE_OBSTACLES)
+        self._check_requests_are_met()
         self._until("every machine is off", self._is_off, _REMOVE_OBSTACLES + _REMOVE_REQUESTS)
 
-    def _until(self, what: str, is_done: Callable[[Machine], bool], actions: tuple[Callable, ...]) -> None:
+    def _check_requests_are_met(self) -> None:
+        self._until("every machine is in its requested state", self._is_as_requested, _REMOVE_OBSTACLES)
+
+    def _until(
+        self,
+        what: str,
+        is_done: Callable[[Machine], bool],
+        actions: tuple[Callable, ...],
+        within: float = _LIVENESS_SECONDS,
+    ) -> None:
         def step() -> bool:
             acted = [self._act(action, machine) for machine in self.homelab.machines for action in actions]
             return not any(acted) and all(map(is_done, self.homelab.machines))
 
-        self._cluster.until(what, step, within=_LIVENESS_SECONDS, step=60)
+        self._cluster.until(what, step, within=within, step=60)
 
     def _is_as_requested(self, machine: Machine) -> bool:
         cluster, claim = self._cluster, self.homelab.active_claim(machine)
@@ -197,6 +222,67 @@ class _Scenario:
         slot = cluster.slot(machine.name)
         is_locked = names.ANNOTATION_LOCK in slot.metadata.annotations
         return cluster.power(machine.name) == "off" and slot.status.phase == "off" and not busy and not is_locked
+
+
+class _OptInScenario(_Scenario):
+    """Uses at least one of `OPT_IN_FEATURES`, and checks their liveness."""
+
+    action_count = 16
+    homelab: OptInHomelab
+
+    def _opt_in(self) -> list[Callable]:
+        features = self._rng.sample(sorted(OPT_IN_FEATURES), self._rng.randint(1, len(OPT_IN_FEATURES)))
+        for name in features:
+            self._act(OPT_IN_FEATURES[name][0], self.homelab.machines[0])
+        return [action for name in features for action in OPT_IN_FEATURES[name]]
+
+    def _check_requests_are_met(self) -> None:
+        homelab, cluster, first = self.homelab, self._cluster, self.homelab.machines[0]
+        if homelab.group.spec.ups and cluster.ups.result in {BATTERY, LOW_BATTERY}:
+            actions = (Homelab.create_slot, Homelab.unfreeze, Homelab.finish_image_pulls)
+            self._until("every machine is shed", self._is_shed, actions, within=_SHED_SECONDS)
+        self._act(OptInHomelab.restore_power, first)
+        self._until("the pool resumes", lambda _: find_power_cut(homelab.group) is None, _REMOVE_OBSTACLES)
+        super()._check_requests_are_met()
+        self._act(OptInHomelab.remove_maintenance, first)
+        self._check_no_oscillation()
+        self._until("idle machines are released", self._is_as_requested, (*_REMOVE_OBSTACLES, OptInHomelab.delete_pod))
+
+    def _check_no_oscillation(self) -> None:
+        """Without further actions, a machine boots at most once for a pod or a window that was already waiting."""
+        cluster = self._cluster
+        earlier = {machine.name: len(cluster.commands(machine.name)) for machine in self.homelab.machines}
+        self._run(_QUIET_SECONDS)
+        for machine in self.homelab.machines:
+            commands = cluster.commands(machine.name)[earlier[machine.name] :]
+            allowed = 1 + (self.homelab.schedule(machine) is not None)
+            assert commands.count("on") <= allowed, f"machine {machine.name} oscillates: {commands}"
+
+    def _is_shed(self, machine: Machine) -> bool:
+        """Return whether the machine is off, or may have to stay on for its owner."""
+        is_off = self._cluster.power(machine.name) == "off"
+        return is_off or self.homelab.node_reclaim(machine) is not None or self._is_on_for_owner(machine)
+
+    def _is_on_for_owner(self, machine: Machine) -> bool:
+        record = PowerOnRecord.read(self._cluster.slot(machine.name))
+        return record is not None and record.state is PowerOnState.BY_OWNER
+
+    def _is_as_requested(self, machine: Machine) -> bool:
+        homelab, claim = self.homelab, self.homelab.active_claim(machine)
+        if not super()._is_as_requested(machine):
+            return False
+        if homelab.node_reclaim(machine) is not None:
+            return True
+        node_name, pods = f"node-{machine.name}", [pod.to_json()["spec"] for pod in homelab.workloads()]
+        if claim is not None:
+            is_empty = not any(pod.get("nodeName") == node_name for pod in pods)
+            return not (is_empty and claim.spec.request.call is Call.WAKE_ON_DEMAND)
+        wake, slot = homelab.group.spec.wake_on_demand, self._cluster.slot(machine.name)
+        if wake is None or homelab.schedule(machine) is not None or WakeRecord.read(slot).backoffs:
+            return True
+        hostnames = {node_name, None} if wake.pods is WakeFor.ALL else {node_name}
+        pending = (pod for pod in pods if "nodeName" not in pod and "affinity" not in pod)
+        return not any(pod.get("nodeSelector", {}).get(HOSTNAME) in hostnames for pod in pending)
 
 
 def _is_in_window(schedule: ScheduledMachine | None, now: datetime) -> bool:

@@ -51,8 +51,10 @@ def _summary(kind: str, body: JsonObject | None) -> str:
         parts = [spec.get("source")]
     elif kind == "node":
         parts = [f"Ready={conditions(body).get('Ready')}", spec.get("unschedulable") and "cordoned"]
-    elif kind == "pod" and not body["metadata"].get("ownerReferences"):
-        parts = [f"on {spec.get('nodeName')}"]
+    elif kind == "group":
+        parts = [(status.get("ups") or {}).get("state", "no UPS")]
+    elif kind == "pod" and names.LABEL_JOB_TYPE not in (body["metadata"].get("labels") or {}):
+        parts = [f"on {spec.get('nodeName')}", phase(body) == "Succeeded" and "finished"]
     else:
         return ""
     return ", ".join(part for part in (*parts, is_deleting(body) and "being deleted") if part)

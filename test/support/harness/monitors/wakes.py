@@ -1,0 +1,131 @@
+"""Monitors for wake on demand and maintenance wake."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from harness.monitors.base import (
+    ACTIVE_PHASES,
+    Monitor,
+    annotations,
+    is_committed,
+    is_deleting,
+    phase,
+    reclaims,
+    release_reason,
+    requests_machine,
+)
+from harness.monitors.decisions import needs_eviction
+from harness.monitors.ground_truth import GroundTruthMonitor, group_of, is_by_operator, is_shed, node_of
+from harness.record import ObjectChange
+from homelab_api import names
+from homelab_api.v2alpha1 import Maintenance
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from harness.monitors.base import ReplayState
+    from harness.record import RecordEntry
+    from homelab_api.meta import JsonObject
+
+_HOSTNAME: Final = "kubernetes.io/hostname"
+
+
+class IdleReleaseSparesNeededPods(GroundTruthMonitor):
+    """An idle release never begins with, or evicts, a pod that has no controller or is tied to the machine.
+
+    A reclaim, shedding and a schedule may still evict such a pod during the release.
+    """
+
+    guarantee = "W1"
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if release_reason(entry) == "Idle" and phase(entry.before) == "ready":
+            slot = entry.before["spec"]["slotRef"]["name"]
+            for pod in filter(_needs_its_machine, _pods_on(slot, state)):
+                yield f"claim {entry.name} was released as idle although pod {pod['metadata']['name']} needs {slot}"
+        if not isinstance(entry, ObjectChange) or entry.kind != "pod" or entry.before is None:
+            return
+        is_removed = entry.after is None or is_deleting(entry.after)
+        if is_removed and _needs_its_machine(entry.before) and is_by_operator(entry, state):
+            for claim in state.all("claim"):
+                is_on_its_node = claim["status"].get("nodeName") == entry.before["spec"].get("nodeName")
+                if is_on_its_node and self._is_only_idle(claim, entry.at, state):
+                    yield f"pod {entry.name} was evicted for an idle release although it needs its machine"
+
+    def _is_only_idle(self, claim: JsonObject, at: datetime, state: ReplayState) -> bool:
+        slot = claim["spec"]["slotRef"]["name"]
+        is_idle = phase(claim) == "ready" and annotations(claim).get(names.ANNOTATION_END_REASON) == "Idle"
+        must_leave = reclaims(slot, state) or is_shed(slot, state) or self.is_power_off_ordered(slot, state)
+        return is_idle and not must_leave and not self.is_outside_window(slot, at, state)
+
+
+class WakesOnlyForPod(Monitor):
+    """Wake on demand claims a machine only for a pod that runs on it, or for a pending pod that may use it."""
+
+    guarantee = "W2"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not _creates_claim(entry, "WakeOnDemand"):
+            return
+        slot = entry.after["spec"]["slotRef"]["name"]
+        spec, node_name = group_of(slot, state)["spec"], state.objects["slot", slot]["spec"]["kubernetesNodeName"]
+        wakes_for = spec["wakeOnDemand"].get("pods", "All") if "wakeOnDemand" in spec else None
+        hostnames = {"All": {node_name, None}, "Pinned": {node_name}, None: set()}[wakes_for]
+        pending = (pod for pod in state.all("pod") if not pod["spec"].get("nodeName"))
+        pods = [*_pods_on(slot, state), *(pod for pod in pending if _pinned_to(pod) in hostnames)]
+        if not spec.get("minSize") and not any(map(_is_running_workload, pods)):
+            yield f"claim {entry.name} was created although no pod needs machine {slot}"
+
+
+class MaintenanceTakesTurns(Monitor):
+    """A pool wakes one machine for maintenance at a time, and only one that has not been used for `afterOff`.
+
+    A wake that was shed does not count as use.
+    """
+
+    guarantee = "W3"
+
+    def __init__(self) -> None:
+        self._used_at: dict[str, datetime] = {}
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if release_reason(entry) not in {"", "UpsShed"} and phase(entry.before) == "ready":
+            self._used_at[entry.before["spec"]["slotRef"]["name"]] = entry.at.replace(microsecond=0)
+        if not _creates_claim(entry, "Maintenance"):
+            return
+        slot = entry.after["spec"]["slotRef"]["name"]
+        group = group_of(slot, state)
+        for other in state.all("claim"):
+            other_slot = other["spec"]["slotRef"]["name"]
+            if other is entry.after or other["spec"]["request"]["call"] != "Maintenance":
+                continue
+            is_shutting_down = is_committed(other) and phase(other) in ACTIVE_PHASES and state.is_on(other_slot)
+            if group_of(other_slot, state) is group and (requests_machine(other) or is_shutting_down):
+                yield f"claim {entry.name} was created while {other['metadata']['name']} has a machine of the pool"
+        after_off = Maintenance.model_validate(group["spec"]["maintenance"]).after_off
+        if slot in self._used_at and entry.at < self._used_at[slot] + after_off:
+            yield f"claim {entry.name} was created {entry.at - self._used_at[slot]} after machine {slot} was used"
+
+
+def _creates_claim(entry: RecordEntry, call: str) -> bool:
+    is_new_claim = isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.created
+    return is_new_claim and entry.after["spec"]["request"]["call"] == call
+
+
+def _pods_on(slot: str, state: ReplayState) -> list[JsonObject]:
+    node = node_of(slot, state)
+    return [pod for pod in state.all("pod") if node and pod["spec"].get("nodeName") == node["metadata"]["name"]]
+
+
+def _pinned_to(pod: JsonObject) -> str | None:
+    return (pod["spec"].get("nodeSelector") or {}).get(_HOSTNAME)
+
+
+def _is_running_workload(pod: JsonObject) -> bool:
+    return needs_eviction(pod) and names.LABEL_JOB_TYPE not in (pod["metadata"].get("labels") or {})
+
+
+def _needs_its_machine(pod: JsonObject) -> bool:
+    return _is_running_workload(pod) and (not pod["metadata"].get("ownerReferences") or _pinned_to(pod) is not None)
