@@ -46,17 +46,28 @@ BOUNDS = {
     "a manually reclaimed machine": [(1, 0, 1)],
 }
 """Budgets to explore for each initial state: (user actions, faults, manual changes)."""
+OPT_IN_BOUNDS = {
+    "a new manual claim with a UPS": [(2, 0, 0), (0, 1, 0)],
+    "a manual claim with a pod on a low battery": [(2, 0, 0), (1, 1, 0)],
+    "a machine on schedule on a low battery": [(2, 0, 0), (0, 1, 0)],
+    "an owner's machine in use with a UPS": [(2, 0, 0)],
+    "a woken machine with a pod": [(2, 0, 0), (0, 1, 0)],
+    "a woken machine that is idle": [(2, 0, 0), (1, 1, 0)],
+    "an overdue machine with a UPS": [(2, 0, 0), (0, 1, 0)],
+    "an overdue machine with wake on demand": [(2, 0, 0), (0, 1, 0)],
+}
+"""The same for pools with a UPS, wake on demand or maintenance wake."""
 
 
-def bounds(name):
+def bounds(table, name):
     """Return the budgets for an initial state. They are searched together because they share most states."""
     custom = [int(os.environ.get(f"MODEL_{budget}") or 0) for budget in ("INTENTS", "FAULTS", "CHANGES")]
     if any(custom):
         return [custom]
-    narrow = [bound for bound in BOUNDS[name] if sum(bound) <= 1]
-    wider = [bound for bound in BOUNDS[name] if sum(bound) > 1]
+    narrow = [bound for bound in table[name] if sum(bound) <= 1]
+    wider = [bound for bound in table[name] if sum(bound) > 1]
     if os.environ.get("MODEL_WHOLE") or not wider:
-        return BOUNDS[name]
+        return table[name]
     return [*narrow, random.Random(f"{os.environ.get('MODEL_SEED', '10')} {name}").choice(wider)]
 
 
@@ -72,7 +83,25 @@ def search():
 @pytest.mark.parametrize("name", BOUNDS)
 @pytest.mark.matrix
 def test_reachable_states_satisfy_invariants_and_converge(search, name):
-    result = search.run([scenarios.start(name, *bound) for bound in bounds(name)])
+    check(search, name, bounds(BOUNDS, name))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("FAULT-146")
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("name", OPT_IN_BOUNDS)
+def test_reachable_states_with_ups_and_wakes_satisfy_invariants_and_converge(search, name):
+    check(search, name, bounds(OPT_IN_BOUNDS, name))
+
+
+@pytest.mark.requirement("FAULT-146")
+@pytest.mark.parametrize("name", ["a manual claim with a pod on a low battery", "a woken machine that is idle"])
+def test_one_action_during_shedding_or_idle_release_satisfies_invariants(search, name):
+    check(search, name, [(1, 0, 0)])
+
+
+def check(search, name, budgets):
+    result = search.run([scenarios.start(name, *budget) for budget in budgets])
     print(f"\n{name}: {result.report()}")
     assert not result.rule, result.report()
     assert not result.unexpected_errors, result.report()

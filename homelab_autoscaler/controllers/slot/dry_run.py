@@ -14,6 +14,7 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import KubeObject, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
+from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired
 from homelab_autoscaler.controllers.claim.active import attempt_number, find_failure
 from homelab_autoscaler.controllers.slot.maintenance import read_pool
@@ -256,6 +257,8 @@ class _Prediction:
         self._recheck(wake.at if wake else None)
         if wake is None or snapshot.group is None or not wake.starts_at(snapshot.now):
             return None
+        if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in snapshot.claims):
+            return None  # A claim has only just ended. A real run records that first, which postpones the wake.
         others = [other for other in read_pool(deps, snapshot.group) if other.key != snapshot.key]
         is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].starts_at(snapshot.now)
         return wake_request(snapshot.group) if is_first else None

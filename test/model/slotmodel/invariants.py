@@ -244,7 +244,9 @@ def _check_finalizer_removal(objects, claim):
     if running:
         return WriteCheck(f"claim {claim.name} loses its finalizer while Job {running[0].name} is unfinished")
     others = [
-        entry for entry in models(objects, "NodeClaim") if entry.active and entry.committed and entry.uid != claim.uid
+        entry
+        for entry in models(objects, "NodeClaim")
+        if entry.committed and entry.uid != claim.uid and (entry.active or claim.phase is ClaimPhase.COMPLETED)
     ]
     slot = next(entry.model for entry in objects if entry.kind == "Node")
     is_power_unknown = any(entry.type == "PowerUnknown" and entry.status == "True" for entry in slot.status.conditions)
@@ -409,6 +411,8 @@ def check_final_state(cycle):
         return "" if is_paused else "the machine is powered on and off endlessly"
     if any(_reports_problem(state) for state in cycle):
         return ""
+    if cycle[-1].stalled and opt_in.is_shed(cycle[-1].objects):
+        return ""  # Shedding retries a shutdown without a pause.
     if violation := opt_in.check_final_state(cycle[-1]):
         return violation
     if any(map(waits_for_budget, cycle)):

@@ -320,7 +320,7 @@ STARTS = {
     "a machine on schedule on a low battery": lambda: _with_ups(_on_schedule(), "low battery"),
     "an owner's machine in use with a UPS": lambda: _with_ups(
         _owned(_powered_off().put(objects.claim("a").older))._replace(
-            power=True, ticks_since_heartbeat=0, powered_on_by_user=True, created_names=frozenset({"a"})
+            power=True, ticks_since_heartbeat=0, powered_on_by_user=True, created_names=frozenset({"a", "b"})
         )
     ),
     "a woken machine with a pod": lambda: _with_ups(workload.with_pod(_woken())),

@@ -21,6 +21,7 @@ from harness.monitors.ground_truth import (
     group_of,
     is_frozen,
     is_on_battery,
+    is_shed,
     node_of,
     node_ready,
     ups_state,
@@ -240,7 +241,7 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
     """The operator reclaims a machine for its owner only if the owner powered it on.
 
     In a pool that adopts machines, a machine whose slot was never used is adopted instead, unless its
-    schedule forbids claims.
+    schedule or a power cut forbids claims.
     """
 
     guarantee = "R6"
@@ -252,7 +253,8 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
             return
         facts = self.facts[entry.name]
         adopts = (group_of(entry.name, state) or {}).get("spec", {}).get("adoptRunningMachines")
+        may_claim = not self.is_outside_window(entry.name, entry.at, state) and not is_shed(entry.name, state)
         if not facts.button_pressed:
             yield f"machine {entry.name} was reclaimed for its owner although a Job powered it on"
-        elif adopts and not facts.was_used and not self.is_outside_window(entry.name, entry.at, state):
+        elif adopts and not facts.was_used and may_claim:
             yield f"machine {entry.name} was reclaimed for its owner instead of being adopted"

@@ -102,7 +102,9 @@ class MaintenanceTakesTurns(Monitor):
             if other is entry.after or other["spec"]["request"]["call"] != "Maintenance":
                 continue
             is_shutting_down = is_committed(other) and phase(other) in ACTIVE_PHASES and state.is_on(other_slot)
-            if group_of(other_slot, state) is group and (requests_machine(other) or is_shutting_down):
+            is_handed_over = any(requests_machine(claim) for claim in state.claims(other_slot) if claim is not other)
+            is_in_wake = (requests_machine(other) or is_shutting_down) and not is_handed_over
+            if is_in_wake and group_of(other_slot, state) is group:
                 yield f"claim {entry.name} was created while {other['metadata']['name']} has a machine of the pool"
         after_off = Maintenance.model_validate(group["spec"]["maintenance"]).after_off
         if slot in self._used_at and entry.at < self._used_at[slot] + after_off:

@@ -9,6 +9,7 @@ from harness.scenarios.lifecycle import Scenario
 from harness.scenarios.schedules import wait_until_active_and_ready
 from harness.schedule import ALWAYS_OPEN, ScheduleClient
 from homelab_api import names
+from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.runtime import MergePatch
@@ -26,6 +27,21 @@ def maintenance_wake(pool: VirtualPool, machine: str) -> None:
 def maintenance_boot_fails(pool: VirtualPool, machine: str) -> None:
     """The machine does not come up, and the failure is counted once."""
     _make_overdue(pool, machine)
+    _wait_for_end_of_wake(pool, machine)
+
+
+def maintenance_extended_by_cordon(pool: VirtualPool, machine: str) -> None:
+    """An upgrade tool's cordon keeps the machine on past the claim's expiry."""
+
+    def set_cordon(*, cordoned: bool) -> None:
+        pool.client.patch(CoreNode, f"node-{machine}", None, MergePatch({"spec": {"unschedulable": cordoned or None}}))
+
+    _make_overdue(pool, machine)
+    pool.until("the claim has an expiry", lambda: any(claim.spec.expires_at for claim in pool.claims()))
+    set_cordon(cordoned=True)
+    pool.pass_time(150)
+    assert [claim.wants_machine for claim in pool.claims()] == [True]
+    set_cordon(cordoned=False)
     _wait_for_end_of_wake(pool, machine)
 
 
@@ -59,6 +75,8 @@ def _wait_for_end_of_wake(pool: VirtualPool, machine: str) -> None:
 
 MAINTENANCE_SCENARIOS: Final = (
     Scenario(maintenance_wake, virtual_only=True),
-    Scenario(maintenance_boot_fails, machine={"dead": True}, virtual_only=True),
+    # The slot copies the failed claim before or after its shutdown begins. No decision reads the copied attempts.
+    Scenario(maintenance_boot_fails, machine={"dead": True}, benign=(r"slot .*lastClaim\.\w*hutdownAttempt.*",), virtual_only=True),
+    Scenario(maintenance_extended_by_cordon, virtual_only=True),
     Scenario(maintenance_hands_over, virtual_only=True),
 )
