@@ -31,6 +31,7 @@ from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_w
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
+from homelab_autoscaler.lifecycle.startup.takeover import find_inherited_startup
 from homelab_autoscaler.maintenance.plan import missing_expiry, next_wake, plan_wakes, wake_request
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
 from homelab_autoscaler.reclaim.restore import return_annotations
@@ -297,9 +298,14 @@ class _Prediction:
             if (template := _alternative(operation, blocked)) is not None:
                 values = {"name": name, "node": snapshot.node_name, "pool": snapshot.slot.group}
                 self._actions.append(template.format(message=blocked.message, **values))
+                if blocked.reason == guards.POWERED_ON_BY_OWNER and deps.schedules.is_claim_due(snapshot.slot):
+                    self._note_delay("its schedule requests it, but cannot claim it yet", None)
                 return
             self._note_delay(blocked.message, blocked.until)
         if claim is not None and operation is Operation.START_NODE:
+            if find_inherited_startup(snapshot, deps.settings) is not None:
+                self._actions.append(f"continue the boot of machine {name} for claim {claim.name}")
+                return
             if job is None and snapshot.node is not None and is_stale_node(deps, snapshot, snapshot.node):
                 self._actions.append(f"delete the Node object {snapshot.node_name} of an earlier boot")
             self._actions.append(f"power on machine {name} for claim {claim.name}")

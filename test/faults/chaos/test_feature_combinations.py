@@ -18,6 +18,14 @@ def test_combined_features_keep_every_guarantee(seed):
     assert not result.violations, result.timeline
 
 
+@pytest.mark.requirement("FAULT-144")
+@pytest.mark.parametrize("seed", range(48))
+@pytest.mark.matrix
+def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
+    result = run_seed(seed, opt_in=True)
+    assert not result.violations, result.timeline
+
+
 @pytest.mark.slow
 def test_same_seed_gives_same_timeline():
     assert run_seed(1).timeline == run_seed(1).timeline

@@ -9,6 +9,7 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE, START
+from virtual.dry_run import predict
 from virtual.operator import pause_watch_events
 from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
@@ -394,6 +395,28 @@ def test_dry_run_reports_only_the_first_wake_and_creates_no_claim(cluster):
     message = cluster.condition(cluster.slot("b"), "Waiting").message
     assert "for a maintenance wake, then power on machine b" in message
     assert (cluster.condition(cluster.slot("a"), "Waiting"), cluster.claims()) == (None, [])
+
+
+@pytest.mark.requirement("MAINT-10")
+def test_dry_run_reports_no_wake_after_a_claim_that_expires_before_its_boot(cluster):
+    cluster.kill_operator()
+    enable(cluster)
+    add_overdue(cluster)
+    cluster.create_claim(call=Call.MANUAL, expires_at=START + timedelta(seconds=10))
+    cluster.run(20)
+    (prediction,) = predict(cluster)
+    assert "it has expired" in prediction.text
+    assert "maintenance wake" not in prediction.text
+
+
+@pytest.mark.requirement("MAINT-10")
+def test_dry_run_reports_no_power_on_for_a_user_who_takes_over_a_booting_machine(cluster):
+    wake = start_wake(cluster, "booting", boot_seconds=60)
+    cluster.run(10)
+    cluster.kill_operator()
+    cluster.create_claim(call=Call.MANUAL, handover_from=wake.uid)
+    (prediction,) = predict(cluster)
+    assert "then continue the boot of machine m" in prediction.text
 
 
 @pytest.mark.requirement("MAINT-1")

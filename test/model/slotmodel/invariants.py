@@ -406,6 +406,9 @@ def check_final_state(cycle):
     if cycle[-1].slot_deleted:
         return owners.check_slot_deleted(cycle[-1])
     # Endless retries are allowed only with a pause after repeated failures.
+    is_renewed = names.ANNOTATION_MANUAL_REQUEST in cycle[-1].find("Node", SLOT).body["metadata"]["annotations"]
+    if is_renewed and any(map(schedule_invariants.is_exhausted, cycle)):
+        return ""  # The machine is not powered off between the renewals of a manual request.
     if len({state.power for state in cycle}) > 1:
         is_paused = any(map(schedule_invariants.is_exhausted, cycle))
         return "" if is_paused else "the machine is powered on and off endlessly"

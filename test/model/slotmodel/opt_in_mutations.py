@@ -14,6 +14,7 @@ from slotmodel.mutations import Mutation, override, remove_from
 # The names of initial states. They are lookup keys for `scenarios.start` and must match scenarios.py exactly.
 OFF_WITH_UPS = "a new manual claim with a UPS"
 LOW_BATTERY = "a manual claim with a pod on a low battery"
+SCHEDULED_LOW_BATTERY = "a machine on schedule on a low battery"
 OWNER_WITH_UPS = "an owner's machine in use with a UPS"
 WOKEN = "a woken machine with a pod"
 IDLE = "a woken machine that is idle"
@@ -29,7 +30,7 @@ OPT_IN_MUTATIONS = {
     ),
     "no machine is powered off once mains power is back": Mutation(
         remove_from(guards, "SHUTDOWN_GUARDS", guards.recovering),
-        LOW_BATTERY,
+        SCHEDULED_LOW_BATTERY,
         intents=1,
         faults=0,
         expected_violation="mains power is back",

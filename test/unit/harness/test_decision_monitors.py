@@ -11,6 +11,8 @@ from harness.monitors.decisions import (
 )
 from harness.monitors.dry_run import DryRunPredictsRealRun
 from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
+from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedClaimsReturn, ShedsOnlyWhatItMay
+from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
@@ -248,3 +250,133 @@ def test_wrong_prediction_of_dry_run_is_detected(history, is_violation):
 )
 def test_reclaim_without_power_button_is_detected(history, is_violation):
     assert detects(NoReclaimWithoutPowerButton, history) == is_violation
+
+
+def ups(history, state):
+    return history.put("group", "pool", spec={"ups": {}}, status={"ups": {"state": state}})
+
+
+def shed(history):
+    return release(ups(history, "Shedding"), "UpsShed")
+
+
+@pytest.mark.requirement("FAULT-147")
+@cases(
+    violations={
+        "UPS reports it": startup(ups(HistoryBuilder(), "Mains").report_battery()),
+        "pool has not resumed": startup(ups(HistoryBuilder(), "Recovering")),
+    },
+    valid={"mains": startup(ups(HistoryBuilder(), "Mains")), "no UPS": startup(HistoryBuilder().report_battery())},
+)
+def test_startup_during_power_cut_is_detected(history, is_violation):
+    assert detects(NoCommandWithoutReason, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-147")
+@cases(
+    violations={
+        "only on battery": release(ups(boot(HistoryBuilder()), "OnBattery"), "UpsShed"),
+        "reclaimed": shed(boot(HistoryBuilder()).put("reclaim", "m", by="", spec={"slotRef": {"name": "m"}})),
+        "frozen": shed(boot(HistoryBuilder()).put("group", "pool", by="", annotations={names.ANNOTATION_FREEZE: "{}"})),
+    },
+    valid={"shed": shed(boot(HistoryBuilder()))},
+)
+def test_forbidden_shedding_is_detected(history, is_violation):
+    assert detects(ShedsOnlyWhatItMay, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-147")
+@cases(
+    violations={
+        "claim": ups(HistoryBuilder(), "Shedding").claim("c"),
+        "shutdown": shut_down(ups(shed(boot(HistoryBuilder())), "Recovering")),
+    },
+    valid={
+        "claim on battery": ups(HistoryBuilder(), "OnBattery").claim("c"),
+        "shutdown for a user": shut_down(ups(unclaim(boot(HistoryBuilder())), "Recovering")),
+    },
+)
+def test_claim_or_shutdown_before_resume_is_detected(history, is_violation):
+    assert detects(NoClaimOrShutdownBeforeResume, history) == is_violation
+
+
+def resumed(**spec):
+    return ups(shed(boot(HistoryBuilder(), **spec)), "Mains")
+
+
+@pytest.mark.requirement("FAULT-148")
+@cases(
+    violations={
+        "lost": resumed(call="Manual"),
+        "expiry lost": resumed(call="Manual", expiresAt=timestamp_after(600)).claim("d", call="Manual"),
+    },
+    valid={
+        "restored": resumed(call="Manual").claim("d", call="Manual"),
+        "expired": resumed(call="Manual", expiresAt=timestamp_after(30)).wait(30),
+        "source asks again": resumed(call="Schedule"),
+    },
+)
+def test_shed_claim_that_is_not_restored_is_detected(history, is_violation):
+    assert detects(ShedClaimsReturn, history) == is_violation
+
+
+def woken():
+    return boot(HistoryBuilder(), call="WakeOnDemand").put("claim", "c", status={"nodeName": "node-m"})
+
+
+def run_pod(history, **metadata):
+    return history.put("pod", "app", by="", spec={"nodeName": "node-m"}, **metadata)
+
+
+@pytest.mark.requirement("FAULT-149")
+@cases(
+    violations={
+        "released": release(run_pod(woken()), "Idle"),
+        "evicted": run_pod(release(woken(), "Idle")).delete("pod", "app"),
+    },
+    valid={
+        "pod can move": release(run_pod(woken(), ownerReferences=[{"kind": "ReplicaSet"}]), "Idle"),
+        "shed": ups(run_pod(release(woken(), "Idle")), "Shedding").delete("pod", "app"),
+    },
+)
+def test_idle_release_of_needed_machine_is_detected(history, is_violation):
+    assert detects(IdleReleaseSparesNeededPods, history) == is_violation
+
+
+def wake_for(pods, hostname=None):
+    history = HistoryBuilder().put("group", "pool", by="", spec={"wakeOnDemand": {"pods": pods}})
+    history.put("pod", "app", by="", spec={"nodeSelector": {"kubernetes.io/hostname": hostname}})
+    return history.claim("c", call="WakeOnDemand")
+
+
+@pytest.mark.requirement("FAULT-149")
+@cases(
+    violations={"other machine": wake_for("All", "node-x"), "not pinned": wake_for("Pinned")},
+    valid={"any machine": wake_for("All"), "pinned": wake_for("Pinned", "node-m")},
+)
+def test_wake_without_pod_is_detected(history, is_violation):
+    assert detects(WakesOnlyForPod, history) == is_violation
+
+
+def in_maintenance():
+    history = HistoryBuilder().put("group", "pool", by="", spec={"maintenance": {"afterOff": "1m"}})
+    return boot(history.put("slot", "x", by="", labels={names.LABEL_GROUP: "pool"}), call="Maintenance")
+
+
+def wake(history, slot):
+    return history.claim("next", call="Maintenance", slotRef={"name": slot})
+
+
+@pytest.mark.requirement("FAULT-150")
+@cases(
+    violations={
+        "two machines": wake(in_maintenance(), "x"),
+        "too soon": wake(release(in_maintenance(), "Expired").delete("claim", "c"), "m"),
+    },
+    valid={
+        "handed over": wake(in_maintenance().claim("d", call="Manual"), "x"),
+        "due again": wake(release(in_maintenance(), "Expired").delete("claim", "c").wait(60), "m"),
+    },
+)
+def test_maintenance_wake_out_of_turn_is_detected(history, is_violation):
+    assert detects(MaintenanceTakesTurns, history) == is_violation

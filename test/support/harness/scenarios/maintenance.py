@@ -76,7 +76,12 @@ def _wait_for_end_of_wake(pool: VirtualPool, machine: str) -> None:
 MAINTENANCE_SCENARIOS: Final = (
     Scenario(maintenance_wake, virtual_only=True),
     # The slot copies the failed claim before or after its shutdown begins. No decision reads the copied attempts.
-    Scenario(maintenance_boot_fails, machine={"dead": True}, benign=(r"slot .*lastClaim\.\w*hutdownAttempt.*",), virtual_only=True),
+    Scenario(
+        maintenance_boot_fails,
+        machine={"dead": True},
+        benign=(r"slot .*lastClaim\.\w*hutdownAttempt.*",),
+        virtual_only=True,
+    ),
     Scenario(maintenance_extended_by_cordon, virtual_only=True),
     Scenario(maintenance_hands_over, virtual_only=True),
 )
