@@ -121,7 +121,7 @@ class ClaimRequest:
     delta: int | None = None
     requested_by: str | None = None
 
-    def succeeding(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
+    def with_handover(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
         """Return this request as a handover, if one of the slot's claims allows that."""
         predecessor = next(filter(can_hand_over_to_user if self.source is MANUAL else can_hand_over, claims), None)
         return replace(self, handover_from=predecessor.uid) if predecessor else self

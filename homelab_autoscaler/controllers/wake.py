@@ -162,8 +162,8 @@ class WakeReconciler:
             for key, backoff in record.active(deps.clock.now()).items():
                 if backoff != stored.backoffs.get(key):
                     message = (
-                        f"the machine was powered on for pods that did not run, so pod template {key} does not wake it "
-                        f"before {format_time(backoff.until)}. To end the backoff, remove the annotation "
+                        f"the machine was woken for pods that failed or did not run, so pod template {key} does not "
+                        f"wake it before {format_time(backoff.until)}. To end the backoff, remove the annotation "
                         f"{names.ANNOTATION_WAKE_BACKOFF} from the slot"
                     )
                     deps.recorder.event(slot, "Warning", events.WAKE_BACKOFF, message)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _MAX_TEMPLATES: Final = 8
 """The most templates that a claim lists."""
 _MAX_BACKOFFS: Final = 32
-_FREE_TEMPLATES: Final = 2
+_TOLERATED_TEMPLATES: Final = 2
 """How many different templates of a namespace may waste a boot in a row before the whole namespace backs off."""
 _ALL_TEMPLATES: Final = "*"
 _KEY: Final = re.compile(r"[-a-z0-9]{1,63}/(\*|[0-9a-f]{1,16})")
@@ -129,7 +129,7 @@ class WakeRecord:
         until, cause = max(found, default=(now, ""))
         if until <= now:
             return ""
-        return f"is in backoff until {format_time(until)}, because it was powered on for {cause} that did not run"
+        return f"is in backoff until {format_time(until)}, because it was woken for {cause} that failed or did not run"
 
 
 def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeRecord:
@@ -140,7 +140,7 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
         if claim is not None:
             record = _observe(record, claim, view, settings, now)
         if claim is None or not claim.wants_machine:
-            record = _close(_without_excused(record, claim, view.group_of(slot), settings, now), settings, now)
+            record = _close(_excuse_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
     for claim in claims:
         if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
             opened = WakeRecord(claim.uid, dict.fromkeys(templates_of(claim), Outcome.UNUSED), record.backoffs)
@@ -176,10 +176,10 @@ def _is_idle_release(claim: NodeClaim) -> bool:
     return not claim.wants_machine and end_reason(claim) is Reason.IDLE
 
 
-def _without_excused(
+def _excuse_outcomes(
     record: WakeRecord, claim: NodeClaim | None, group: Group | None, settings: Settings, now: datetime
 ) -> WakeRecord:
-    """Keep only what the pods are to blame for, if the claim still shows how it ended."""
+    """Drop or improve the outcomes that must not cause a backoff. That needs the claim, which shows how it ended."""
     if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
         return record
     if not _is_idle_release(claim):  # For example, a reclaim or a power cut interrupted the pods.
@@ -197,18 +197,18 @@ def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
     longest = timedelta(seconds=settings.wake_backoff_max)
     backoffs = {key: entry for key, entry in record.backoffs.items() if abs(entry.until - now) <= longest}
 
-    def count_failure(key: str, free: int) -> None:
+    def count_failure(key: str, tolerated: int) -> None:
         failures = backoffs[key].failures + 1 if key in backoffs else 1
-        seconds = settings.wake_backoff * 2 ** min(failures - free - 1, 32) if failures > free else 0
+        seconds = settings.wake_backoff * 2 ** min(failures - tolerated - 1, 32) if failures > tolerated else 0
         backoffs[key] = Backoff(failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0))
 
     useful = {key for key, outcome in record.outcomes.items() if outcome in {Outcome.RAN, Outcome.SUCCEEDED}}
     wasted = sorted(record.outcomes.keys() - useful)
     # Only a new template counts for its namespace, so that one broken workload does not block the others.
     for key in sorted({_namespace_key(key) for key in wasted if key not in backoffs}):
-        count_failure(key, _FREE_TEMPLATES)
+        count_failure(key, _TOLERATED_TEMPLATES)
     for key in wasted:
-        count_failure(key, free=int(record.outcomes[key] is Outcome.UNUSED))
+        count_failure(key, tolerated=int(record.outcomes[key] is Outcome.UNUSED))
     for key in (*useful, *map(_namespace_key, useful)):
         backoffs.pop(key, None)
     # A namespace's entry also limits its templates, so the entries of templates are dropped first.

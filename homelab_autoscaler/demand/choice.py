@@ -91,7 +91,9 @@ def choose_machines(
 
     ordered = sorted(pods, key=urgency)
     queue, pinned_count = [items[entry.pod.key] for entry in ordered], len(choice.pinned)
-    packing = Packer(fleet.machines, fleet.ranks, fleet.index, limits).pack(queue[:pinned_count], queue[pinned_count:])
+    packing = Packer(fleet.machines, fleet.cost_ranks, fleet.index, limits).pack(
+        queue[:pinned_count], queue[pinned_count:]
+    )
     for entry, item in zip(ordered, queue, strict=True):
         if entry.pod.key == explain:
             others = ((i, other) for i, other in enumerate(fleet.machines) if i != packing.machine_of.get(item))
@@ -113,8 +115,8 @@ class _Fleet:
         self._largest = {name: max([1, *(m.room.free.get(name, 0) for m in machines)]) for name in ("cpu", "memory")}
         by_cost = sorted(machines, key=lambda machine: machine.cost)
         keys = [(-self.size_of(machine.room.free.items()), machine.cost, machine.name) for machine in by_cost]
-        self.ranks = sorted(range(len(by_cost)), key=keys.__getitem__)
-        self.machines = machines = [by_cost[rank] for rank in self.ranks]
+        self.cost_ranks = sorted(range(len(by_cost)), key=keys.__getitem__)
+        self.machines = machines = [by_cost[rank] for rank in self.cost_ranks]
         rooms = [machine.room for machine in machines]
         node_names = {room.name for room in rooms}
         self.index = RoomIndex([*rooms, *(room for room in other_nodes if room.name not in node_names)])

@@ -63,7 +63,7 @@ class Candidate:
         claim: The claim.
         evicted: The pods that a release would evict.
         needy: Those of them that need the machine.
-        idle_since: When a pod last needed the machine. It has no meaning while `needy` is not empty.
+        idle_since: The start of the idle timeout. It has no meaning while `needy` is not empty.
         blocker: Why the machine stays on although it is idle, or "".
         blocked_until: When the passing of time may end that, or None.
     """
@@ -168,7 +168,8 @@ def plan_releases(
                 _earlier_releases(view, candidate, now) if now >= candidate.due_at else (),
             )
             blocker, until = next(blockers, ("", None))
-            sizes[pool] -= not blocker
+            if not blocker:
+                sizes[pool] -= 1
         plan.append(replace(candidate, blocker=blocker, blocked_until=until))
     # Of the machines that are due, the empty ones go first, so that no pod is moved twice.
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))

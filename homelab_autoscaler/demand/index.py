@@ -58,7 +58,7 @@ class RoomIndex:
             self._by_label[key][value] = nodes
         self._resources = {name: self._sort_by(name) for name in {name for room in rooms for name in room.free}}
         self._with_label = {key: union(by_value.values()) for key, by_value in self._by_label.items()}
-        self._meeting = cache(self._find_meeting)
+        self._nodes_matching = cache(self._find_nodes_matching)
         self._tolerated = cache(self._find_tolerated)
 
     def candidates(self, needs: Needs) -> NodeSet:
@@ -69,7 +69,9 @@ class RoomIndex:
 
     def selected(self, rules: Iterable[NodeRule]) -> NodeSet:
         """Return the nodes that match all rules."""
-        return self._common(union(self._common(map(self._meeting, term)) for term in rule.terms) for rule in rules)
+        return self._common(
+            union(self._common(map(self._nodes_matching, term)) for term in rule.terms) for rule in rules
+        )
 
     def with_free(self, requests: Iterable[tuple[str, int]]) -> NodeSet:
         """Return the nodes that have at least these amounts free."""
@@ -88,7 +90,7 @@ class RoomIndex:
         amounts = sorted(groups)
         return amounts, list(accumulate((groups[amount] for amount in reversed(amounts)), or_, initial=0))[::-1]
 
-    def _find_meeting(self, requirement: Requirement) -> NodeSet:
+    def _find_nodes_matching(self, requirement: Requirement) -> NodeSet:
         by_value, labelled = self._by_label.get(requirement.key, {}), self._with_label.get(requirement.key, 0)
         if requirement.operator in {"In", "NotIn"}:
             listed = union(by_value.get(value, 0) for value in requirement.values)

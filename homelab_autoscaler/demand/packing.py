@@ -40,7 +40,7 @@ class Machine:
         name: The name of its slot.
         pool: The name of its Group.
         room: What it offers once it is ready.
-        cost: Its hourly rate.
+        cost: The cost of choosing it, which is its hourly rate plus any penalty.
         is_requested: Whether it is already on or booting, so that using it costs nothing.
         pinned_only: Whether it may be woken only for a pod that is tied to it.
         obstacle: Why it cannot be used now, as the rest of a sentence such as "is reclaimed". Usually empty.
@@ -91,13 +91,13 @@ class Packing:
 
 
 class Packer:
-    """Chooses machines within the limits of their pools. `ranks` has each machine's rank by preference."""
+    """Chooses machines within the limits of their pools. `cost_ranks[i]` is 0 if machine i is the cheapest."""
 
     def __init__(
-        self, machines: Sequence[Machine], ranks: Sequence[int], index: RoomIndex, limits: Mapping[str, int]
+        self, machines: Sequence[Machine], cost_ranks: Sequence[int], index: RoomIndex, limits: Mapping[str, int]
     ) -> None:
         self._machines = machines
-        self._ranks = ranks
+        self._cost_ranks = cost_ranks
         self._index = index
         self._limits = limits
         self._pools = group_nodes(enumerate(machine.pool for machine in machines))
@@ -115,7 +115,7 @@ class Packer:
             self._repack(start, others, added)
             for added in (largest.added_to(start), self._cheaper_machines(largest, start))
         )
-        packing = min(attempts, key=lambda attempt: (-len(attempt.machine_of), self._rank(attempt.added_to(start))))
+        packing = min(attempts, key=lambda attempt: (-len(attempt.machine_of), self._sort_key(attempt.added_to(start))))
         placed = [item for item in others if item in packing.machine_of]
         packing = self._search(start, placed, packing.added_to(start)) or packing
         # A better packing may leave room, or a place in a pool, for more pods.
@@ -140,7 +140,7 @@ class Packer:
         return packing
 
     def _repack(self, start: Packing, items: Sequence[Item], added: set[int]) -> Packing:
-        """Pack the pods as the next call will, when these machines are booting. Add the machines that it would add."""
+        """Pack the pods as if the `added` machines were booting, so that the next plan does not wake one more."""
         packing = self._first_fit(self._with_machines(start, added), items)
         for _ in range(_MAX_REPACKS - 1):
             if packing.added_to(start) <= added:
@@ -168,7 +168,7 @@ class Packer:
             options = self._available(in_use) & self._index.with_free(_total_requests(items).items())
             for item in items:
                 options &= item.candidates
-            cheapest_first = sorted(members(options), key=self._ranks.__getitem__)
+            cheapest_first = sorted(members(options), key=self._cost_ranks.__getitem__)
             best = next(
                 i for i in cheapest_first if not any(why_full(item.needs, self._machines[i].room) for item in items)
             )
@@ -197,18 +197,18 @@ class Packer:
 
     def _better_sets(self, positions: Sequence[int], chosen: set[int]) -> Iterator[tuple[int, ...]]:
         """Yield the sets of machines that are better than `chosen`, the best first."""
-        sets_left, bar = _MAX_SETS, self._rank(chosen)
+        sets_left, bar = _MAX_SETS, self._sort_key(chosen)
         for size in range(len(chosen) + 1):
             sets_left -= comb(len(positions), size)
             if sets_left < 0:
                 return
             yield from sorted(
-                (added for added in combinations(positions, size) if self._rank(added) < bar), key=self._rank
+                (added for added in combinations(positions, size) if self._sort_key(added) < bar), key=self._sort_key
             )
 
-    def _rank(self, added: Collection[int]) -> tuple[int, Decimal | int, list[int]]:
+    def _sort_key(self, added: Collection[int]) -> tuple[int, Decimal | int, list[int]]:
         """Return the sort key of a set of machines: the fewest, then the cheapest, then the preferred ones."""
-        return len(added), sum(self._machines[i].cost for i in added), sorted(self._ranks[i] for i in added)
+        return len(added), sum(self._machines[i].cost for i in added), sorted(self._cost_ranks[i] for i in added)
 
     def _place_all(self, packing: Packing, items: Sequence[Item], nodes: NodeSet) -> bool:
         """Place every pod on one of `nodes` by backtracking. Return False if that is impossible or takes too long."""

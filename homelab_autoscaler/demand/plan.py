@@ -108,7 +108,7 @@ class PodVerdict:
 
 @dataclass(frozen=True, slots=True)
 class _Candidate:
-    """A slot and its state. `claim` is the claim that wants its machine, and `obstacle` forbids a new claim."""
+    """A slot and its state. `claim` requests its machine, if any. `obstacle` is why it cannot be claimed, or empty."""
 
     slot: Node
     group: Group
@@ -158,8 +158,8 @@ class WakePlanner:
                 requested_by=pods[0].requester,
                 annotations={names.ANNOTATION_WAKE_TEMPLATES: list_templates(pods)},
             )
-            plan.wakes.append(Wake(entry.slot, request.succeeding(self._view.claims_of(entry.slot)), pods))
-        for pod in (entry.pod for entry in self._pending if self._is_ours(entry.pod)):
+            plan.wakes.append(Wake(entry.slot, request.with_handover(self._view.claims_of(entry.slot)), pods))
+        for pod in (entry.pod for entry in self._pending if self._is_in_scope(entry.pod)):
             if pod.key in choice.unplaced:
                 plan.unserved.append((pod, choice.unplaced[pod.key]))
             elif claim := self._candidate(self._slots_by_name[choice.placed[pod.key]]).claim:
@@ -179,7 +179,7 @@ class WakePlanner:
         if chosen is not None:
             action = "it wakes" if chosen in choice.wake else "it waits for"
             return PodVerdict(f"{action} machine {chosen}", self._slots_by_name[chosen], machines)
-        if not self._is_ours(pod):
+        if not self._is_in_scope(pod):
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
         return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
 
@@ -193,14 +193,14 @@ class WakePlanner:
             free = [e for e in others if not e.obstacle and not (e.claim and is_in_target(e.claim))]
             for entry in sorted(free, key=lambda entry: (self._cost(entry), entry.rank))[:-surplus]:
                 plan.wakes.append(
-                    Wake(entry.slot, min_size_request(group).succeeding(self._view.claims_of(entry.slot)))
+                    Wake(entry.slot, min_size_request(group).with_handover(self._view.claims_of(entry.slot)))
                 )
             return
         used = set(self._choice.placed.values())
         claims = (claim for slot in slots if self._name(slot) not in used for claim in self._view.claims_of(slot))
         plan.cancels += [claim for claim in claims if _can_cancel(claim)][:surplus]
 
-    def _is_ours(self, pod: PodSummary) -> bool:
+    def _is_in_scope(self, pod: PodSummary) -> bool:
         """Return whether wake on demand is responsible for the pod, and not only Cluster Autoscaler."""
         return pod.key in self._choice.pinned or any(not group.uses_cluster_autoscaler for group in self._pools)
 

@@ -53,7 +53,7 @@ class NextWake:
     at: datetime | None
     blocked_by: str = ""
 
-    def starts_at(self, now: datetime) -> bool:
+    def should_start(self, now: datetime) -> bool:
         """Return whether the machine is to be claimed now."""
         return self.at is not None and self.at <= now and not self.blocked_by
 
@@ -72,7 +72,7 @@ def plan_wakes(snapshots: Sequence[SlotSnapshot], settings: Settings) -> dict[st
     blocker = _pool_blocker(snapshots)
     # A machine whose boot failed is due again later than the others, so it cannot starve them.
     for name, wake in sorted(wakes.items(), key=lambda entry: (entry[1].due_at, entry[0])):
-        if not wake.starts_at(now):
+        if not wake.should_start(now):
             continue
         wakes[name] = replace(wake, blocked_by=blocker)
         blocker = blocker or f"machine {name} is woken first, and a pool wakes one machine at a time"
@@ -95,10 +95,10 @@ def next_wake(snapshot: SlotSnapshot, settings: Settings) -> NextWake | None:
 
 def machine_to_wake(wakes: Mapping[str, NextWake], now: datetime) -> str | None:
     """Return the name of the slot that is to be claimed now, given the result of `plan_wakes`."""
-    return next((name for name, wake in wakes.items() if wake.starts_at(now)), None)
+    return next((name for name, wake in wakes.items() if wake.should_start(now)), None)
 
 
-def missing_expiry(snapshot: SlotSnapshot) -> datetime | None:
+def expiry_to_set(snapshot: SlotSnapshot) -> datetime | None:
     """Return the `spec.expiresAt` to set on the slot's maintenance claim, or None if it needs none now.
 
     The duration counts from readiness. A claim that still waits for its boot when the window closes expires at once.

@@ -103,6 +103,6 @@ def _enter(status: UpsStatus, state: UpsState, now: datetime) -> UpsStatus:
 
 
 def _charge_to_store(stored: UpsStatus | None, state: UpsState, charge: int | None) -> int | None:
-    if stored is None or stored.charge is None or charge is None or not state is stored.state is UpsState.MAINS:
+    if stored is None or stored.charge is None or charge is None or {state, stored.state} != {UpsState.MAINS}:
         return charge
     return charge if charge == _FULL or abs(charge - stored.charge) >= _CHARGE_STEP else stored.charge

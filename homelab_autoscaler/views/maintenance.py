@@ -28,7 +28,7 @@ def maintenance_report(
     if running is None and (snapshot.group is None or snapshot.group.spec.maintenance is None):
         return None
     wake = next_wake(snapshot, settings)
-    if wake is not None and wake.starts_at(now):
+    if wake is not None and wake.should_start(now):
         wake = plan_wakes([snapshot, *others], settings)[snapshot.slot.name]
     is_due = wake is not None and wake.at is not None and wake.at <= now
     record = MaintenanceRecord.read(snapshot.slot)

@@ -129,7 +129,7 @@ def _create_claim(
     factory = ClaimFactory(client, clock, read_settings(flag_values={}))
     try:
         claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-        created = factory.create(slot, request.succeeding(claims), read_at=read_at)
+        created = factory.create(slot, request.with_handover(claims), read_at=read_at)
     except SlotUnavailableError as error:
         raise CommandError(str(error)) from error
     if created.spec.expires_at != expires_at:

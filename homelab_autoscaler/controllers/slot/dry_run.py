@@ -32,7 +32,7 @@ from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.lifecycle.startup.takeover import find_inherited_startup
-from homelab_autoscaler.maintenance.plan import missing_expiry, next_wake, plan_wakes, wake_request
+from homelab_autoscaler.maintenance.plan import expiry_to_set, next_wake, plan_wakes, wake_request
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
 from homelab_autoscaler.reclaim.restore import return_annotations
 from homelab_autoscaler.schedule.backend.slot import find_claim_blocker, plan_return
@@ -148,11 +148,7 @@ class _Prediction:
         if not claim.status.attempt:
             claim = _with_status(claim, attempt=attempt_number(deps, snapshot.slot, claim, snapshot.now))
             self._put(claim)
-        if (
-            snapshot.owning_claim
-            and claim.uid == snapshot.owning_claim.uid
-            and (expires_at := missing_expiry(snapshot))
-        ):
+        if snapshot.owning_claim and claim.uid == snapshot.owning_claim.uid and (expires_at := expiry_to_set(snapshot)):
             claim = claim.model_copy(update={"spec": claim.spec.model_copy(update={"expires_at": expires_at})})
         extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
         self._recheck(extension_end)
@@ -256,12 +252,12 @@ class _Prediction:
         deps, snapshot = self._deps, self._snapshot
         wake = next_wake(snapshot, deps.settings)
         self._recheck(wake.at if wake else None)
-        if wake is None or snapshot.group is None or not wake.starts_at(snapshot.now):
+        if wake is None or snapshot.group is None or not wake.should_start(snapshot.now):
             return None
         if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in snapshot.claims):
             return None  # A claim has only just ended. A real run records that first, which postpones the wake.
         others = [other for other in read_pool(deps, snapshot.group) if other.key != snapshot.key]
-        is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].starts_at(snapshot.now)
+        is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].should_start(snapshot.now)
         return wake_request(snapshot.group) if is_first else None
 
     def _follow_operation(self) -> None:

@@ -14,7 +14,7 @@ from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, sto
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.maintenance.conditions import boot_failed_conditions
-from homelab_autoscaler.maintenance.plan import missing_expiry
+from homelab_autoscaler.maintenance.plan import expiry_to_set
 from homelab_autoscaler.maintenance.record import MaintenanceRecord, current_record
 from homelab_autoscaler.runtime import MergePatch
 
@@ -42,7 +42,7 @@ def update_record(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepR
 
 def set_expiry(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Give a maintenance claim its `spec.expiresAt`. The claim controller then ends it like any other claim."""
-    claim, expires_at = snapshot.owning_claim, missing_expiry(snapshot)
+    claim, expires_at = snapshot.owning_claim, expiry_to_set(snapshot)
     if claim is None or expires_at is None:
         return CONTINUE
     metadata = {"resourceVersion": claim.metadata.resource_version}
