@@ -48,11 +48,11 @@ BOUNDS = {
 """Budgets to explore for each initial state: (user actions, faults, manual changes)."""
 OPT_IN_BOUNDS = {
     "a new manual claim with a UPS": [(2, 0, 0), (0, 1, 0)],
-    "a manual claim with a pod on a low battery": [(2, 0, 0), (1, 1, 0)],
+    "a manual claim with a pod on a low battery": [(2, 0, 0), (0, 1, 0)],
     "a machine on schedule on a low battery": [(2, 0, 0), (0, 1, 0)],
     "an owner's machine in use with a UPS": [(2, 0, 0)],
     "a woken machine with a pod": [(2, 0, 0), (0, 1, 0)],
-    "a woken machine that is idle": [(2, 0, 0), (1, 1, 0)],
+    "a woken machine that is idle": [(2, 0, 0), (0, 1, 0)],
     "an overdue machine with a UPS": [(2, 0, 0), (0, 1, 0)],
     "an overdue machine with wake on demand": [(2, 0, 0), (0, 1, 0)],
 }

@@ -3,9 +3,12 @@
 import pytest
 from virtual.combinations.run import run_seed
 
+from homelab_autoscaler.controllers.slot import next_claim
+from homelab_autoscaler.demand import usage
 from homelab_autoscaler.lifecycle import guards
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.maintenance import plan
 
 pytestmark = pytest.mark.faults
 
@@ -19,7 +22,7 @@ def test_combined_features_keep_every_guarantee(seed):
 
 
 @pytest.mark.requirement("FAULT-144")
-@pytest.mark.parametrize("seed", range(48))
+@pytest.mark.parametrize("seed", [*range(46), 113, 135])
 @pytest.mark.matrix
 def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
     result = run_seed(seed, opt_in=True)
@@ -75,3 +78,27 @@ def test_random_scenarios_detect_removed_safeguard(monkeypatch, mutate, guarante
     assert seed is not None
     monkeypatch.undo()
     assert run_seed(seed).violations == []
+
+
+OPT_IN_MUTATIONS = {
+    "S15": (
+        guards,
+        "STARTUP_GUARDS",
+        tuple(guard for guard in guards.STARTUP_GUARDS if guard is not guards.power_cut),
+        (3,),
+    ),
+    "U3": (next_claim, "wanted_record", lambda *_: None, (3, 0)),
+    "W1": (usage.Usage, "find_needy", lambda *_: [], (1, 2)),
+    "W3": (plan, "_pool_blocker", lambda _: "", (22, 44)),
+}
+"""By the guarantee that it violates: the attribute to replace, its new value, and the seeds that detect it."""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("FAULT-136")
+@pytest.mark.parametrize("guarantee", OPT_IN_MUTATIONS)
+def test_random_scenarios_detect_removed_safeguard_of_ups_or_wakes(monkeypatch, guarantee):
+    """The seeds are among those that pass without a mutation."""
+    *replacement, seeds = OPT_IN_MUTATIONS[guarantee]
+    monkeypatch.setattr(*replacement)
+    assert any(guarantee in run_seed(seed, opt_in=True).guarantees for seed in seeds)

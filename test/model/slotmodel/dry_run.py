@@ -17,6 +17,8 @@ def is_comparable(state):
         return False  # A dry run updates the schedule's status first, too.
     if not opt_in.is_ups_settled(state.objects):
         return False  # A dry run does not predict the next state of the UPS.
+    if opt_in.is_shed(state.objects) and state.all("NodeReclaim"):
+        return False  # A prediction ends with the removal of the pods, and no grace period follows the return.
     is_disturbed = state.slot_deleted or state.stalled or state.paused is not None
     return not is_disturbed and not _running_jobs(state) and world.default_step(state) is None
 

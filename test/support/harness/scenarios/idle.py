@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import Scenario, boot
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Call, Group
+from homelab_api.v2alpha1 import Call, ClaimCondition, Group
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
@@ -37,6 +37,15 @@ def pod_arrives_after_idle_release(pool: VirtualPool, machine: str) -> None:
     pool.until("the claim is released", lambda: not any(claim.wants_machine for claim in pool.claims()))
 
 
+def idle_timer_cleared(pool: VirtualPool, machine: str) -> None:
+    """A change to `pods: Pinned` returns the claim to Cluster Autoscaler, which removes its `Idle` condition."""
+    slot = pool.slot(machine)
+    for pods, has_timer in (("All", True), ("Pinned", False)):
+        pool.client.patch(Group, slot.group, slot.namespace, MergePatch({"spec": {"wakeOnDemand": {"pods": pods}}}))
+        pool.until(pods, lambda wanted=has_timer: bool(pool.claims()[0].condition(ClaimCondition.IDLE)) == wanted)
+    pool.settle()
+
+
 def _enable_wake_on_demand(pool: VirtualPool, machine: str) -> None:
     slot = pool.slot(machine)
     spec = {"wakeOnDemand": {"idleTimeout": "1m"}}
@@ -55,4 +64,5 @@ def _create_pod(pool: VirtualPool, machine: str, **metadata: object) -> None:
 IDLE_SCENARIOS: Final = (
     Scenario(idle_release, before=boot, virtual_only=True),
     Scenario(pod_arrives_after_idle_release, before=boot, virtual_only=True, rounds=2),
+    Scenario(idle_timer_cleared, before=boot, wait_for_end=lambda *_: None, virtual_only=True),
 )
