@@ -55,8 +55,8 @@ def must_wait_for_resume(objects):
 
 
 def _ups_state(objects):
-    status = _group(objects).model.status.ups
-    return status and status.state
+    statuses = (entry.model.status.ups for entry in objects if entry.kind == "Group")
+    return next((status.state for status in statuses if status), None)
 
 
 def _end_reason(claim_model):

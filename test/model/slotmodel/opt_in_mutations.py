@@ -71,7 +71,7 @@ OPT_IN_MUTATIONS = {
         expected_violation="an idle release evicts",
     ),
     "a maintenance claim gets an expiry": Mutation(
-        override(maintenance, "missing_expiry", lambda _: None),
+        override(maintenance, "expiry_to_set", lambda _: None),
         OVERDUE,
         intents=0,
         faults=0,
