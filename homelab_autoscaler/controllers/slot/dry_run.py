@@ -16,6 +16,7 @@ from homelab_api.meta import KubeObject, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.active import attempt_number, find_failure
 from homelab_autoscaler.controllers.slot.maintenance import read_pool
 from homelab_autoscaler.controllers.slot.next_claim import due_request
@@ -33,6 +34,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.lifecycle.startup.takeover import find_inherited_startup
 from homelab_autoscaler.maintenance.plan import expiry_to_set, next_wake, plan_wakes, wake_request
+from homelab_autoscaler.maintenance.record import INTERRUPTIONS
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
 from homelab_autoscaler.reclaim.restore import return_annotations
 from homelab_autoscaler.schedule.backend.slot import find_claim_blocker, plan_return
@@ -214,7 +216,9 @@ class _Prediction:
             return
         if claim is not None and can_finalize_claim(inputs):
             self._actions.append(f"finish claim {claim.name}, whose machine is off")
-            finished = _with_status(claim, phase=ClaimPhase.COMPLETED) if claim.active else claim
+            finished = (
+                _with_status(claim, phase=ClaimPhase.COMPLETED, reason=end_reason(claim)) if claim.active else claim
+            )
             self._put(_with_metadata(finished, {}, finalizers=[]))
             self._annotate(pending_shutdown.removed_annotation(snapshot.slot))
         elif matching_rule(inputs).name is not RuleName.UNCLAIMED_OFF:
@@ -254,7 +258,8 @@ class _Prediction:
         self._recheck(wake.at if wake else None)
         if wake is None or snapshot.group is None or not wake.should_start(snapshot.now):
             return None
-        if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in snapshot.claims):
+        ended = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
+        if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in ended):
             return None  # A claim has only just ended. A real run records that first, which postpones the wake.
         others = [other for other in read_pool(deps, snapshot.group) if other.key != snapshot.key]
         is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].should_start(snapshot.now)

@@ -34,6 +34,8 @@ def check_prediction(prediction, real_run):
     for label, state in real_run:
         if label.startswith("ups:"):
             return ""
+        if label.startswith("monitor: patch phase=failed") and "can accept pods" in prediction:
+            return ""  # The readiness gate has timed out. In a cluster, its timeout restarts when the dry run ends.
         if started := next(iter(_running_jobs(state)), None):
             break
         if label == world.TICK_LABEL and (predicted is None or invariants.waits_for_budget(state)):

@@ -10,6 +10,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason, UpsState
 from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, can_hand_over_to_user
 from homelab_autoscaler.maintenance.record import MaintenanceRecord
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from slotmodel import owner
 from slotmodel.fake_api import NODE, SLOT, UPS_READING, WORKLOAD
 from slotmodel.object_store import OLDEST, time_ago
@@ -143,7 +144,10 @@ def check_final_state(state):
         return ""
     slot, claims, node = state.find("Node", SLOT).model, _requesting(state), state.find("CoreNode", NODE)
     if is_shed(state.objects):
-        is_on = state.power and not state.false_shutdown and not owner.is_in_use(state)
+        # If the owner powers the machine off just before a startup, the operator cannot tell that from a reboot.
+        power_on = PowerOnRecord.read(slot)
+        may_be_in_use = not state.fault_free and power_on is not None and power_on.state is PowerOnState.BY_OWNER
+        is_on = state.power and not state.false_shutdown and not owner.is_in_use(state) and not may_be_in_use
         return "the machine stays on although the pool is shed" if is_on else ""
     calls, last = {entry.spec.request.call for entry in claims}, slot.status.last_claim
     if Call.WAKE_ON_DEMAND in calls and not state.all(WORKLOAD):

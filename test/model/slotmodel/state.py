@@ -154,8 +154,10 @@ def _follow_maintenance_claim(objects, changed):
     record = json.loads(annotations.get(names.ANNOTATION_MAINTENANCE, "{}"))
     if "wakeAt" not in record:
         return {}
-    claims = (entry for entry in objects if entry.kind == "NodeClaim" and entry.age == age_of(record["wakeAt"]))
-    wake = next((entry for entry in claims if entry.body["spec"]["request"]["call"] == "Maintenance"), None)
+    # If that claim is gone, an earlier wake must not appear to be newer than the record.
+    claims = (entry for entry in objects if entry.kind == "NodeClaim" and entry.age >= age_of(record["wakeAt"]))
+    wakes = (entry for entry in claims if entry.body["spec"]["request"]["call"] == "Maintenance")
+    wake = min(wakes, key=lambda entry: entry.age, default=None)
     record["wakeAt"] = timestamp_ago(changed.get(wake, wake).age if wake else OLDEST)
     metadata = {
         **slot.body["metadata"],
