@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import mmap
 import os
-import signal
 import threading
 import time
 import traceback
@@ -54,6 +53,7 @@ from homelab_autoscaler.power.request import (
     PowerRequest,
 )
 from homelab_autoscaler.power.switching import PowerSwitcher
+from homelab_autoscaler.signals import on_termination
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -92,8 +92,8 @@ class JobClock:
     def __init__(self) -> None:
         self._terminating = threading.Event()
 
-    def terminate(self, *_: object) -> None:
-        """Handle a termination signal."""
+    def terminate(self) -> None:
+        """End the current wait and all later ones."""
         self._terminating.set()
 
     @property
@@ -314,8 +314,7 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
             `ENV_UNSUSPEND_TOKEN`, which shows that the operator unsuspended it.
     """
     clock = JobClock()
-    signal.signal(signal.SIGTERM, clock.terminate)
-    signal.signal(signal.SIGINT, clock.terminate)
+    on_termination(clock.terminate)
     secret_dirs = [Path(path) for path in environment.get(ENV_SECRETS, "").split(":") if path]
     context = DriverContext(secret_dirs, clock, environment.get("JOB_NAME", ""))
     report = partial(_report, context, log, environment.get(ENV_MESSAGE, ""))

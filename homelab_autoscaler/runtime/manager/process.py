@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import ctypes
 import os
-import signal
 import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, NoReturn
 
 from homelab_autoscaler.runtime.leaderelection import LeadershipLost
 from homelab_autoscaler.runtime.stop import StopSignal
+from homelab_autoscaler.signals import on_termination
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from types import FrameType
 
     from homelab_autoscaler.runtime.manager.manager import Manager
 
@@ -28,21 +27,19 @@ def exit_now(code: int = EXIT_FAILED) -> NoReturn:
     try:
         for stream in (sys.stderr, sys.stdout):
             stream.flush()
-    finally:  # A flush fails on a closed pipe, or in a signal handler that interrupted a write.
+    finally:  # A flush fails on a closed pipe.
         os._exit(code)
 
 
 def stop_on_signals(stop: StopSignal, on_second_signal: Callable[[], None] = exit_now) -> None:
     """Set `stop` on SIGTERM or SIGINT, and call `on_second_signal` if it is already set. Main thread only."""
 
-    def handle(signum: int, frame: FrameType | None) -> None:
-        del signum, frame
+    def handle() -> None:
         if stop.is_set():
             on_second_signal()
         stop.set()
 
-    signal.signal(signal.SIGTERM, handle)
-    signal.signal(signal.SIGINT, handle)
+    on_termination(handle)
 
 
 def run_process(

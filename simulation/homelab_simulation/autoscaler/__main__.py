@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 from typing import Annotated, NoReturn
 
 import structlog
@@ -13,6 +12,7 @@ from homelab_autoscaler.runtime.client import Client, Transport
 from homelab_autoscaler.runtime.client.config import ConfigError, load_config
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.stop import StopSignal
+from homelab_autoscaler.signals import on_termination
 from homelab_simulation.autoscaler.cluster import ApiCluster
 from homelab_simulation.autoscaler.loop import Autoscaler
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, CloudConfig, Generation
@@ -65,8 +65,7 @@ def run_autoscaler(
     except (ValueError, ConfigError) as error:
         fail(str(error))
     stop = StopSignal()
-    for signal_number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(signal_number, lambda *_: stop.set())
+    on_termination(stop.set)
     with channel:
         try:
             Autoscaler(ApiCluster(client), ProviderClient(channel, options), clock, options).run(stop)
