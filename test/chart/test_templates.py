@@ -121,6 +121,8 @@ def non_default_value(path, schema):
     by_type = {"string": "=other", "integer": "=7", "object": ".other=other"}
     if "enum" in schema:
         return f"={schema['enum'][-1]}"
+    if path == "ups.servers":
+        return "[0].address=other:3493"
     if schema["type"] == "array":
         return "={other}" if schema["items"]["type"] == "string" else "[0].name=other"
     return special.get(path.rpartition(".")[2]) or by_type[schema["type"]]
