@@ -474,9 +474,8 @@ def _check_converged(state):
                 return f"claim {claim.name} keeps the lock while it waits for the node"
             is_reported = any(entry.type == "Waiting" and entry.status == "True" for entry in claim.status.conditions)
             return "" if is_reported else f"claim {claim.name} waits for the node and does not report it"
-        is_paused = claim.wants_machine and opt_in.is_shed(state.objects)
-        if is_paused and (claim.phase is ClaimPhase.PENDING or (claim.phase is ClaimPhase.READY and not state.power)):
-            return ""  # The claim of an owner's machine is not shed. Its timeouts are paused until the pool resumes.
+        if claim.wants_machine and claim.phase is ClaimPhase.PENDING and opt_in.is_shed(state.objects):
+            return ""  # The claim of an owner's machine is not shed. Its deadline is paused until the pool resumes.
         if claim.deleting or claim.phase is not ClaimPhase.READY:
             return f"claim {claim.name} stays {'terminating' if claim.deleting else claim.phase} forever"
         if not claim.committed:

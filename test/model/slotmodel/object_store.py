@@ -367,7 +367,8 @@ def _normalize_claim(body):
     metadata = _by_window(body["metadata"], "deletionTimestamp")
     annotations = {k: v for k, v in metadata.get("annotations", {}).items() if k != names.ANNOTATION_REQUEST_ID}
     if pause := annotations.get(names.ANNOTATION_PAUSED_TIMERS):
-        limits = {"until": 6, "nodeWaitSince": CORDON_PAUSE_TICKS}
+        # The heartbeat timeout of a ready claim restarts at the end of a pause, and is longer than the other timeouts.
+        limits = {"until": OLDEST if status.get("phase") == "ready" else 6, "nodeWaitSince": CORDON_PAUSE_TICKS}
         annotations[names.ANNOTATION_PAUSED_TIMERS] = json.dumps(_capped(json.loads(pause), **limits))
     return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
 
