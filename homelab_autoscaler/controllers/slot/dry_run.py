@@ -258,8 +258,8 @@ class _Prediction:
         self._recheck(wake.at if wake else None)
         if wake is None or snapshot.group is None or not wake.should_start(snapshot.now):
             return None
-        ended = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
-        if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in ended):
+        uninterrupted = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
+        if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in uninterrupted):
             return None  # A claim has only just ended. A real run records that first, which postpones the wake.
         others = [other for other in read_pool(deps, snapshot.group) if other.key != snapshot.key]
         is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].should_start(snapshot.now)
