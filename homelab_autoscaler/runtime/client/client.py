@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import random
 from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
-import orjson
-
 from homelab_api.meta import JsonObject, KubeObject
-from homelab_autoscaler.runtime import deadline
 from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES, UnreadableObserver, parse_document, to_model
-from homelab_autoscaler.runtime.client.patch import ApplyPatch, JsonPatch, MergePatch, Patch, merge
+from homelab_autoscaler.runtime.client.patch import ApplyPatch, MergePatch, Patch, merge
 from homelab_autoscaler.runtime.client.request import (
     RequestCheck,
     RequestInfo,
@@ -23,26 +19,21 @@ from homelab_autoscaler.runtime.client.request import (
     object_path,
     with_query,
 )
-from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, RetryPolicy, Transport
+from homelab_autoscaler.runtime.client.sender import RetryPolicy, Sender
+from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, Transport
 from homelab_autoscaler.runtime.errors import (
-    ApiError,
     GoneError,
     IncompleteListError,
-    InvalidError,
-    PatchTestError,
-    TransportError,
     UnreadableError,
-    from_reply,
 )
-from homelab_autoscaler.runtime.stop import StopSignal
 
 if TYPE_CHECKING:
+    import random
     from collections.abc import Callable, Iterable, Iterator
 
     from homelab_api.core import Pod
     from homelab_autoscaler.bounded_json import Envelope
     from homelab_autoscaler.runtime.client.config import ClientConfig
-    from homelab_autoscaler.runtime.client.transport import Reply
     from homelab_autoscaler.runtime.clock import Clock
 
 T = TypeVar("T", bound=KubeObject)
@@ -52,8 +43,6 @@ _SMALL_PAGE_SIZE = 4
 """The page size of `list_bounded` after a page that was too large to buffer."""
 _MAX_BOUNDED_LIST_BYTES = 8 * 1024 * 1024
 """`list_bounded` requests no further page after this many bytes. Parsing them takes up to two seconds."""
-_MAX_DELETE_RESPONSE = 64 * 1024
-"""A longer response to a delete is discarded. It contains the whole object, and a reclaim deletes many pods at once."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,21 +87,29 @@ class Client:
         write_check: Callable[[], None] | None = None,
         rng: random.Random | None = None,
     ) -> None:
-        self.transport = transport or Transport(config, clock)
         self.config = config
-        self._clock = clock
         self._field_manager = field_manager
         self._field_manager_query = with_query("", {"fieldManager": field_manager})  # A suffix for request paths.
-        self._retry = retry or RetryPolicy()
-        self._timeout = timeout
-        self._write_check = write_check
-        self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
-        self._closing = StopSignal()
+        self._sender = Sender(
+            transport or Transport(config, clock),
+            clock,
+            retry=retry or RetryPolicy(),
+            timeout=timeout,
+            write_check=write_check,
+            rng=rng,
+        )
         self._write_observers: list[WriteObserver] = []
-        self._response_observers: list[ResponseObserver] = []
-        self._request_checks: list[RequestCheck] = []
         self._unreadable_observers: list[UnreadableObserver] = []
         self._continue_tokens: dict[tuple[type[KubeObject], str], str] = {}  # Of `list_bounded`.
+
+    @property
+    def transport(self) -> Transport:
+        """The connection pool. A test can replace it to inject faults."""
+        return self._sender.transport
+
+    @transport.setter
+    def transport(self, transport: Transport) -> None:
+        self._sender.transport = transport
 
     def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
         """Get one object.
@@ -208,7 +205,7 @@ class Client:
 
         while True:
             target = with_query(path, {"fieldSelector": field_selector, "limit": limit, "continue": token})
-            with closing(self._request(request_info, "GET", target)) as reply:
+            with closing(self._sender.request(request_info, "GET", target)) as reply:
                 size += len(reply.body)
                 if reply.rest is not None and limit > _SMALL_PAGE_SIZE:
                     limit = _SMALL_PAGE_SIZE
@@ -401,7 +398,7 @@ class Client:
         path = object_path(pod.resource, pod.name, pod.namespace, "log")
         target = with_query(path, {"container": container, "limitBytes": max_bytes})
         request_info = RequestInfo("get", type(pod), pod.namespace, pod.name, "log")
-        with closing(self._request(request_info, "GET", target)) as reply:
+        with closing(self._sender.request(request_info, "GET", target)) as reply:
             return reply.body.decode("utf-8", "replace")
 
     def on_write(self, observer: WriteObserver) -> None:
@@ -413,7 +410,7 @@ class Client:
 
         It runs in the calling thread before the call returns.
         """
-        self._response_observers.append(observer)
+        self._sender.response_observers.append(observer)
 
     def on_unreadable(self, observer: UnreadableObserver) -> None:
         """Register a callback for each object that could not be read completely. It runs in the calling thread."""
@@ -421,12 +418,11 @@ class Client:
 
     def before_request(self, check: RequestCheck) -> None:
         """Register a callback that runs before each request. If it raises, the request is not sent."""
-        self._request_checks.append(check)
+        self._sender.request_checks.append(check)
 
     def close(self) -> None:
         """Stop retrying requests and close the idle connections."""
-        self._closing.set()
-        self.transport.close()
+        self._sender.close()
 
     def _decode(self, kind: type[T], body: JsonObject) -> T:
         obj = to_model(kind, body, self._unreadable_observers)
@@ -453,90 +449,15 @@ class Client:
         content_type: str = "application/json",
         repeatable: bool = True,
     ) -> JsonObject:
-        """Send a request with `_request`, and return the decoded response."""
-        reply = self._request(request_info, method, target, body=body, content_type=content_type, repeatable=repeatable)
+        """Send a request and return the decoded response."""
+        reply = self._sender.request(
+            request_info, method, target, body=body, content_type=content_type, repeatable=repeatable
+        )
         with closing(reply):
             if method == "DELETE" and reply.rest is not None:
                 return {}
             envelope: Envelope | None = "items" if request_info.verb == "list" else None
             return parse_document(request_info.kind, reply.body, reply.rest, envelope)
-
-    def _request(
-        self,
-        request_info: RequestInfo,
-        method: str,
-        target: str,
-        *,
-        body: object = None,
-        content_type: str = "application/json",
-        repeatable: bool = True,
-    ) -> Reply:
-        """Send a request and run the registered callbacks. The caller must close the reply.
-
-        `target` is the path with its query. `repeatable` means idempotent: the request may be sent again even if the
-        server may have processed it.
-        """
-        for check in self._request_checks:
-            check(request_info, body)
-        data = None if body is None else orjson.dumps(body)
-        max_body = _MAX_DELETE_RESPONSE if method == "DELETE" else MAX_BUFFERED_BYTES
-        try:
-            reply = self._send(method, target, data, content_type, max_body, repeatable=repeatable)
-        except ApiError as error:
-            for observer in self._response_observers:
-                observer(request_info, error)
-            raise
-        for observer in self._response_observers:
-            observer(request_info, None)
-        return reply
-
-    def _send(
-        self, method: str, target: str, data: bytes | None, content_type: str, max_body: int, *, repeatable: bool
-    ) -> Reply:
-        started = self._clock.monotonic()
-        attempt = 0
-        while True:
-            attempt += 1
-            time_left = deadline.check(self._clock)
-            if self._write_check is not None and method != "GET":
-                self._write_check()
-            timeout = self._timeout if time_left is None else min(self._timeout, time_left)
-            error: ApiError
-            try:
-                reply = self.transport.request(
-                    method, target, body=data, content_type=content_type, timeout=timeout, max_body=max_body
-                )
-            except TransportError as failure:
-                error = failure
-            else:
-                if reply.status < 400:
-                    return reply
-                reply.close()
-                error = from_reply(reply.status, reply.body, reply.headers, self._clock.now())
-                # `from_reply` does not know the request. Only a JSON patch has `test` operations that can fail, so for
-                # other requests the same response is a validation error.
-                if isinstance(error, PatchTestError) and content_type != JsonPatch.content_type:
-                    error = InvalidError(error.message, status=error.status, details=error.details)
-            delay = self._retry.delay(error, attempt, repeatable=repeatable, rng=self._rng)
-            elapsed = self._clock.monotonic() - started
-            time_left = deadline.remaining(self._clock)
-            max_delay = self._retry.total - elapsed
-            if time_left is not None:
-                max_delay = min(max_delay, time_left)
-            if not self._wait_before_retry(delay, max_delay):
-                try:
-                    raise error
-                finally:
-                    # The traceback refers to this frame. Keeping the variable would create a reference cycle, which
-                    # would keep all objects of the callers alive until the next garbage collection.
-                    del error
-
-    def _wait_before_retry(self, delay: float | None, max_delay: float) -> bool:
-        """Sleep for `delay` seconds. Return False if `delay` is None or too long, or if the client is closed."""
-        if delay is None or delay > max_delay:
-            return False
-        was_closed = self._clock.sleep(delay, self._closing)
-        return not was_closed
 
 
 def _deleted_uid_and_version(reply: JsonObject) -> tuple[str, str]:

@@ -212,7 +212,7 @@ def test_leader_election_has_its_own_connections_and_timeout(start):
     manager = make_manager(start, leader_election=election)
     client = manager._elector._client
     assert client.transport is not manager.client.transport
-    assert client._timeout == 5.0
+    assert client._sender._timeout == 5.0
 
 
 @pytest.mark.requirement("RUNTIME-78")
