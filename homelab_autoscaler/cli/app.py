@@ -6,11 +6,14 @@ A command's module is imported only when that command runs. This keeps `--help` 
 from __future__ import annotations
 
 import importlib
+import platform
 import re
 from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple, TypeVar
 
 import typer
+import tzdata
 
+from homelab_autoscaler import package_version
 from homelab_autoscaler.cli.help import Command, Group, did_you_mean
 
 if TYPE_CHECKING:
@@ -158,9 +161,15 @@ class App(typer.Typer):
 app = App(RootGroup, name="homelab-autoscaler")
 
 
+def describe_version() -> str:
+    """Return the line that `--version` and the `version` command print."""
+    python = platform.python_version()
+    return f"homelab-autoscaler {package_version()} (Python {python}, time zones {tzdata.IANA_VERSION})"
+
+
 def _print_version(requested: bool) -> None:  # noqa: FBT001 - Typer passes the option's value positionally
     if requested:
-        importlib.import_module("homelab_autoscaler.cli.commands.version").version()
+        typer.echo(describe_version())
         raise typer.Exit
 
 

@@ -8,7 +8,7 @@ import typer
 import tzdata
 
 from homelab_autoscaler import package_version
-from homelab_autoscaler.cli.app import single_command_app
+from homelab_autoscaler.cli.app import describe_version, single_command_app
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 
 
@@ -18,11 +18,11 @@ def version(*, output: DataFormatOption = None) -> None:
     Examples:
         homelab-autoscaler version
     """
-    program, python = package_version(), platform.python_version()
     if output:
-        print_data({"version": program, "python": python, "timeZones": tzdata.IANA_VERSION}, output)
+        python = platform.python_version()
+        print_data({"version": package_version(), "python": python, "timeZones": tzdata.IANA_VERSION}, output)
     else:
-        typer.echo(f"homelab-autoscaler {program} (Python {python}, time zones {tzdata.IANA_VERSION})")
+        typer.echo(describe_version())
 
 
 app = single_command_app(version)
