@@ -8,7 +8,7 @@ Three functions evaluate the decision table for an `Input`:
 
 Nothing in this package reads a clock, a cache or a file, or has side effects. Start with `decision_table`. `input`
 defines what the table may read and picks a slot's owning claim. `usable` decides whether a node can accept pods.
-`history` and `energy` compute the records that are written along with a phase change.
+`history` and `energy_record` compute the records that are written along with a phase change.
 """
 
 from homelab_autoscaler.phase.decision_table import (

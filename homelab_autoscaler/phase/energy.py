@@ -1,7 +1,7 @@
-"""Energy accounting: compute what a machine used and update the energy record in its slot's status.
+"""Energy accounting: computes what a machine used from the energy record in its slot's status.
 
 The record has one open interval, during which the machine is on, off or in an unknown state. When the state changes,
-`advance_energy_record` adds that interval to the daily totals and opens the next one. A *session* is an interval
+`energy_record` adds that interval to the daily totals and opens the next one. A *session* is an interval
 during which the machine is on. A *tally* is the `EnergyTotals` of some period. Its `unrated_seconds` are the time on
 with neither a meter nor known watts. An *outage* is a period in which no manager was the leader, so the machine's state
 was not observed.
@@ -10,9 +10,6 @@ Energy is *measured* if the startup and shutdown Jobs both read the total of a s
 estimated from the slot's `spec.watts`, which the API calls *declared*. The record also holds the counters behind the
 energy metrics, and `claim_energy` computes the energy of one claim from it.
 
-When a slot is first reported as booting, its startup Job may not have run yet, so the session's real start and first
-meter reading are unknown. Until they are known, the open interval is *provisional* and has no `source`.
-
 Times are whole seconds since the epoch. The parts of an interval therefore add up exactly wherever it is split, and
 days with a daylight saving change get their real length.
 """
@@ -20,29 +17,26 @@ days with a daylight saving change get their real length.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from datetime import UTC, date, datetime, time, timedelta
+from datetime import date, datetime, time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_api.v2alpha1.energy import (
-    MAX_ENERGY_DAYS,
     ClaimEnergy,
-    EnergyCounters,
     EnergyRecord,
     EnergySource,
     EnergyState,
     EnergyTotals,
     OpenInterval,
-    PowerSession,
     Tariff,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Sequence
     from datetime import tzinfo
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
-    from homelab_api.v2alpha1.energy import EnergyDay, ManagerOutage
+    from homelab_api.v2alpha1.energy import ManagerOutage
 
 JOULES_PER_KWH: Final = 3_600_000
 MAX_ENERGY_VALUE: Final = 2**53
@@ -311,198 +305,3 @@ def claim_energy(
         joules = min(used.joules, MAX_ENERGY_VALUE)
         return ClaimEnergy(on_seconds=used.on_seconds, joules=joules, source=energy_source(used))
     return ClaimEnergy(on_seconds=used.on_seconds)
-
-
-@dataclass(frozen=True, slots=True)
-class EnergyObservation:
-    """What one reconcile observed that affects the energy record.
-
-    Attributes:
-        state: The machine's state from `at` onwards.
-        leader_since: When this manager became the leader.
-        outages: The periods without a leading manager.
-        running: The machine's kubelet is running.
-        unsuspended_at: When the latest startup Job was unsuspended.
-        reading_due: A startup Job is running and may still report a meter reading.
-        startup_joules: The meter's total as read by this session's startup Job.
-        shutdown_joules: The meter's total as read by this session's shutdown Job.
-    """
-
-    at: datetime
-    state: EnergyState
-    tariff: Tariff
-    zone: tzinfo
-    leader_since: datetime
-    outages: Sequence[ManagerOutage] = ()
-    running: bool = False
-    unsuspended_at: datetime | None = None
-    reading_due: bool = False
-    startup_joules: int | None = None
-    shutdown_joules: int | None = None
-
-
-def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyRecord | None:
-    """Return the slot's energy record after the observation, or None if it does not change.
-
-    The new record replaces the old one in a write that is conditional on the slot's resourceVersion. A lost, rejected
-    or repeated write therefore never counts the same time twice.
-    """
-    now = epoch_seconds(observation.at)
-    stored = slot.status.energy
-    if stored is None:
-        return EnergyRecord(
-            since=_from_epoch_seconds(now), open=_new_open_interval(slot, observation, observation.state, now)
-        )
-    record = stored.without_days()  # The status is kept packed in memory, with the daily totals in `stored.days()`.
-    if record.open.state is observation.state and not record.open.is_provisional:
-        return None
-    observation = _without_earlier_startup(observation, record.last_session)
-
-    current = record.open
-    last_session = record.last_session
-    closed: list[EnergyInterval] = []
-    if current.is_provisional:
-        before_startup, current = _split_at_startup(slot, current, observation)
-        closed.append(before_startup)
-    if current.state is not observation.state:
-        finished = _close_interval(slot, current, observation)
-        closed.append(finished)
-        if finished.state is EnergyState.ON:
-            last_session = _to_session(finished)
-        current = _new_open_interval(slot, observation, observation.state, finished.end)
-
-    # The metrics already include the open interval. The totals must grow by at least that published amount, or they
-    # would appear to decrease.
-    published = EnergyInterval.from_open(slot, record.open, now).without_provisional(record.open)
-    added_joules = max(published.tally().joules, sum(part.tally().joules for part in closed))
-    counters = _advance_counters(record, published, closed, observation)
-    return EnergyRecord(
-        since=record.since,
-        open=current,
-        days=_daily_totals(stored.days(), closed, observation),
-        total_joules=min(record.total_joules + added_joules, MAX_ENERGY_VALUE),
-        last_session=last_session,
-        counters=counters,
-    )
-
-
-def _without_earlier_startup(observation: EnergyObservation, last_session: PowerSession | None) -> EnergyObservation:
-    """Drop `unsuspended_at` if it belongs to the startup of a session that has already ended."""
-    unsuspended_at = observation.unsuspended_at
-    if unsuspended_at is not None and last_session is not None and unsuspended_at < last_session.until:
-        return replace(observation, unsuspended_at=None)
-    return observation
-
-
-def _split_at_startup(
-    slot: Node, provisional: OpenInterval, observation: EnergyObservation
-) -> tuple[EnergyInterval, OpenInterval]:
-    """Split a provisional interval into the time before the startup, which counts as off, and a new open interval.
-
-    A slot is reported as booting before its Job is unsuspended, which may happen much later or never.
-    """
-    now = epoch_seconds(observation.at)
-    start = _clamped_start(provisional, now)
-    if observation.unsuspended_at is not None:
-        powered_on_at = _clamp(observation.unsuspended_at, start, now)
-    elif observation.running:
-        powered_on_at = start  # The machine runs without a known Job, so assume that it was on all the time.
-    else:
-        powered_on_at = now  # Nothing has powered the machine on so far.
-    off = _new_open_interval(slot, observation, EnergyState.OFF, start)
-    before_startup = EnergyInterval.from_open(slot, off, powered_on_at, observation.outages)
-    return before_startup, _new_open_interval(slot, observation, EnergyState.ON, powered_on_at)
-
-
-def _close_interval(slot: Node, current: OpenInterval, observation: EnergyObservation) -> EnergyInterval:
-    """End the open interval because the state has changed. A power-off adds the session's metered energy."""
-    now = epoch_seconds(observation.at)
-    end = now
-    if observation.state is EnergyState.ON and observation.unsuspended_at is not None:
-        # The machine has been on since its startup Job was unsuspended, which may be before this reconcile.
-        end = _clamp(observation.unsuspended_at, _clamped_start(current, now), now)
-    closed = EnergyInterval.from_open(slot, current, end, observation.outages)
-    if current.state is EnergyState.ON and observation.state is EnergyState.OFF:
-        return replace(closed, measured_joules=metered_joules(current, observation.shutdown_joules, now))
-    return closed
-
-
-def _to_session(interval: EnergyInterval) -> PowerSession:
-    return PowerSession(
-        start=_from_epoch_seconds(max(0, interval.start)),
-        until=_from_epoch_seconds(interval.end),
-        watts=interval.watts,
-        measured_joules=interval.measured_joules,
-    )
-
-
-def _advance_counters(
-    record: EnergyRecord, published: EnergyInterval, closed: Sequence[EnergyInterval], observation: EnergyObservation
-) -> EnergyCounters:
-    """Add the closed intervals to the leader's counters. Each counter grows by at least its published amount."""
-    leader_start = epoch_seconds(observation.leader_since)
-    closed_tally = sum_tallies(part.tally(leader_start) for part in closed)
-    added = EnergyTotals(*map(max, published.tally(leader_start), closed_tally))
-    counters = add_to_counters(record, added, observation.tariff, observation.leader_since)
-    capped = dict(zip(counters._fields, _capped(counters), strict=True))
-    return EnergyCounters(since=_from_epoch_seconds(leader_start), **capped)
-
-
-def _clamp(timestamp: datetime, earliest: int, latest: int) -> int:
-    """Return the time in epoch seconds, limited to the range from `earliest` to `latest`."""
-    return max(earliest, min(epoch_seconds(timestamp), latest))
-
-
-def _clamped_start(open_interval: OpenInterval, now: int) -> int:
-    """Return the interval's start. A wrong clock may have stored a time before the epoch or in the future."""
-    return _clamp(open_interval.start, earliest=0, latest=now)
-
-
-def _new_open_interval(slot: Node, observation: EnergyObservation, state: EnergyState, start: int) -> OpenInterval:
-    """Return a new open interval. It is provisional until the startup has begun and no meter reading is due."""
-    watts = estimated_watts(slot, state)
-    meter = observation.startup_joules if state is EnergyState.ON else None
-    source = EnergySource.DECLARED if meter is None else EnergySource.MEASURED
-    startup_begun = observation.running or observation.unsuspended_at is not None
-    is_provisional = state is EnergyState.ON and (observation.reading_due or not startup_begun)
-    return OpenInterval(
-        start=_from_epoch_seconds(start),
-        state=state,
-        watts=watts.used,
-        saved_watts=watts.saved,
-        source=None if is_provisional else source,
-        meter_joules=meter,
-        price_per_kwh=observation.tariff.price_per_kwh,
-    )
-
-
-def _daily_totals(
-    previous: Mapping[str, Sequence[int]], intervals: Sequence[EnergyInterval], observation: EnergyObservation
-) -> list[EnergyDay]:
-    """Add the intervals to the previous tallies, which are keyed by ISO date. Return the days, oldest first."""
-    today = observation.at.astimezone(observation.zone).date()
-    # A future date was written under another time zone. Add its tally to today.
-    future_tallies = [tally for iso_date, tally in previous.items() if iso_date > today.isoformat()]
-    # The loop goes backwards from today, so the start of each day is the end of the day that is handled next.
-    day_end = start_of_day(today + timedelta(days=1), observation.zone)
-    days = []
-    for days_ago in range(MAX_ENERGY_DAYS):
-        day = today - timedelta(days=days_ago)
-        tallies = [previous.get(day.isoformat(), EnergyTotals())]
-        if day == today:
-            tallies += future_tallies
-        if day_end > intervals[0].start:  # Earlier days cannot overlap the intervals.
-            day_start = start_of_day(day, observation.zone)
-            tallies += [interval.tally(day_start, day_end) for interval in intervals]
-            day_end = day_start
-        if any(any(tally) for tally in tallies):  # Leave out days on which every value is zero.
-            days.append(EnergyTotals(*_capped(sum_tallies(tallies))).to_energy_day(day.isoformat()))
-    return days[::-1]
-
-
-def _capped(numbers: Iterable[int]) -> list[int]:
-    return [min(number, MAX_ENERGY_VALUE) for number in numbers]
-
-
-def _from_epoch_seconds(seconds: int) -> datetime:
-    return datetime.fromtimestamp(seconds, UTC)

@@ -22,12 +22,12 @@ from homelab_api.v2alpha1 import (
     SlotStatus,
     SlotTransition,
 )
-from homelab_autoscaler.phase.energy import advance_energy_record
+from homelab_autoscaler.phase.energy_record import advance_energy_record
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.phase.energy import EnergyObservation
+    from homelab_autoscaler.phase.energy_record import EnergyObservation
     from homelab_autoscaler.phase.input import ClaimInput
 
 _PHASES_BEFORE_BOOT: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})

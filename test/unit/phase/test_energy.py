@@ -10,11 +10,11 @@ from homelab_api.v2alpha1.energy import EnergyState, EnergyTotals, ManagerOutage
 from homelab_autoscaler.phase import record_energy
 from homelab_autoscaler.phase.energy import (
     EnergyInterval,
-    EnergyObservation,
     claim_energy,
     estimated_watts,
     metered_joules,
 )
+from homelab_autoscaler.phase.energy_record import EnergyObservation
 from homelab_autoscaler.views.energy import EnergyPeriod, Figures, slot_energy, sum_energy
 from homelab_autoscaler.zones import load_zone
 
