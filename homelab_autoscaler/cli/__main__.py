@@ -35,6 +35,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 def _run_typer_app(arguments: list[str] | None) -> int:
     """Run a Typer command and convert its exceptions to an exit code."""
+    from homelab_autoscaler.actions.errors import ActionError, InvalidInputError  # noqa: PLC0415
     from homelab_autoscaler.cli.app import app  # noqa: PLC0415 - the fast paths above must not import Typer
     from homelab_autoscaler.cli.errors import (  # noqa: PLC0415 - keeps startup fast
         CommandError,
@@ -47,9 +48,10 @@ def _run_typer_app(arguments: list[str] | None) -> int:
         if isinstance(exit_request.code, int):
             return exit_request.code
         return ExitCode.OK if exit_request.code is None else ExitCode.FAILED
-    except CommandError as error:
+    except (ActionError, CommandError) as error:
         print(f"Error: {as_invoked(str(error))}", file=sys.stderr)  # noqa: T201 - CLI output
-        return error.code
+        action_code = ExitCode.USAGE if isinstance(error, InvalidInputError) else ExitCode.FAILED
+        return error.code if isinstance(error, CommandError) else action_code
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
     except BrokenPipeError:  # The reader of the output has exited, for example a pager.

@@ -19,6 +19,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
+from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.runtime import (
     ApiError,
     Client,
@@ -52,9 +53,6 @@ CUSTOM_RESOURCES: Final[tuple[type[KubeObject], ...]] = (
 )
 CHECK_TIMEOUT: Final = 10.0
 """Seconds to wait for each request of `check_cluster`."""
-APPLY_CRDS_HINT: Final = (
-    "Install or upgrade the Helm chart, or run `homelab-autoscaler manifests crds | kubectl apply --server-side -f -`."
-)
 
 
 class ServerUnavailableError(CommandError):

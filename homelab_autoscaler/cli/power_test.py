@@ -18,13 +18,12 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason, SlotCondition
+from homelab_autoscaler.actions.lookup import find_closed_schedule, get_max_provision_time
 from homelab_autoscaler.claim.availability import AvailabilityInput
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import MANUAL, SOURCES
-from homelab_autoscaler.cli.commands.claim import get_max_provision_time
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.lookup import find_closed_schedule
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.doctor.power_cycle import (
     PowerCycleStep,
@@ -160,7 +159,7 @@ class PowerCycleRunner:
         request = ClaimRequest(
             MANUAL,
             expires_at=self._deadline,
-            max_node_provision_time=get_max_provision_time(self._client, self._slot.group, self._slot.namespace),
+            max_node_provision_time=get_max_provision_time(self._client, self._slot),
         )
         try:
             return self._claims.create(self._slot, request, read_at=None)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import typer
 from pydantic import ValidationError
 
-from homelab_api.meta import format_duration
+from homelab_api.meta import format_duration, parse_duration
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.settings import ENV_PREFIX, Settings, is_duration, settings_by_section
 
@@ -92,3 +92,16 @@ def _describe_invalid_value(entry: Any, given: Mapping[str, str | None]) -> str:
     value = given.get(name) or os.environ.get(env_var_name(name)) or entry["input"]
     reason = str(entry["msg"]).removeprefix("Value error, ")
     return f'{source}: "{value}" is invalid: {reason[:1].lower()}{reason[1:]}'
+
+
+def parse_seconds(flag: str, text: str) -> float:
+    """Parse a number of seconds or a duration with units, such as `90` or `1m30s`.
+
+    Raises:
+        UsageError: The value is malformed.
+    """
+    is_plain_number = text.replace(".", "", 1).isdigit()
+    try:
+        return float(text) if is_plain_number else parse_duration(text).total_seconds()
+    except ValueError as error:
+        raise UsageError(f"{flag}: {error}") from error

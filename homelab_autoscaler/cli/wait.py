@@ -1,4 +1,4 @@
-"""Applies a command to several machines or pools, and implements `--wait` and `--timeout`."""
+"""Applies an action to several machines or pools, and implements `--wait` and `--timeout`."""
 
 from __future__ import annotations
 
@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeVar
 
 import typer
 
-from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.actions.base import Actor, Outcome
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.cli.time_flags import parse_seconds
+from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.views.machine import find_machine
@@ -51,6 +53,19 @@ class Goal:
     target: KubeObject
     state: str
     progress: Callable[[PoolSnapshot], str | None]
+
+
+def actor_for(cluster: Cluster) -> Actor:
+    """Return the actor for the kubeconfig's user."""
+    return Actor(cluster.client, cluster.clock, settings=read_settings(flag_values={}))
+
+
+def print_outcome(outcome: Outcome) -> None:
+    """Print an action's messages on stdout, and its warnings on stderr."""
+    for message in outcome.messages:
+        typer.echo(message)
+    for message in outcome.warnings:
+        warn(message)
 
 
 def machine_goal(slot: Node, state: str, is_reached: Callable[[MachineObjects], bool]) -> Goal:
@@ -95,7 +110,7 @@ def apply_to_each(
     for target in {target.uid: target for target in targets}.values():
         try:
             goals.append(action(target))
-        except CommandError as error:
+        except (ActionError, CommandError) as error:
             failures.append(str(error))
     if timeout is not None:
         failures += _wait(cluster, [goal for goal in goals if goal is not None], timeout)

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_autoscaler.install.permissions import WEBHOOK_CONFIGURATION
 from homelab_autoscaler.runtime import Client, ForbiddenError, NotFoundError
+
+APPLY_CRDS_HINT: Final = (
+    "Install or upgrade the Helm chart, or run `homelab-autoscaler manifests crds | kubectl apply --server-side -f -`."
+)
 
 
 def find_operator_namespace(client: Client) -> str | None:

@@ -10,6 +10,7 @@ import typer
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.actions.lookup import list_slot_schedules, unreconciled_slots_warning
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     ContextOption,
@@ -20,7 +21,6 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import warn
-from homelab_autoscaler.cli.lookup import list_slot_schedules, unreconciled_slots_warning
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.status_table import format_deadline
 from homelab_autoscaler.cli.pods import find_pod, is_pod_reference, pending_pod_references

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from homelab_api import names
 from homelab_api.core import Job
-from homelab_api.v2alpha1 import Group, GroupCondition, Node
+from homelab_api.v2alpha1 import Group, GroupCondition
+from homelab_autoscaler.actions import freezes
+from homelab_autoscaler.actions.times import parse_future_time
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     AllNamespacesOption,
@@ -21,19 +21,13 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import CommandError, warn
-from homelab_autoscaler.cli.output.times import format_time_span
-from homelab_autoscaler.cli.time_flags import parse_future_time
-from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, wait_seconds
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
-from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION, FreezeAnnotation, FreezeCause, find_active_freeze
+from homelab_autoscaler.cli.wait import Goal, TimeoutOption, actor_for, apply_to_each, print_outcome, wait_seconds
+from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION, FreezeCause
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, job_slot_name, job_type
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from homelab_autoscaler.cli.cluster import Cluster
-    from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 _WAITING_FOR_OPERATOR: Final = "waiting for the operator"
@@ -86,14 +80,11 @@ def freeze(
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace, all_namespaces) as cluster:
         groups = _find_pools(cluster, pools)
-        now = cluster.clock.now()
-        end = parse_future_time("--until", until, now, MAX_FREEZE_DURATION)
+        actor = actor_for(cluster)
+        end = parse_future_time("--until", until, cluster.clock.now(), MAX_FREEZE_DURATION)
 
         def freeze_pool(group: Group) -> Goal:
-            annotation = FreezeAnnotation(until=end, since=_freeze_start(group, now), reason=reason)
-            _set_freeze_annotation(cluster.client, group, annotation.serialize())
-            span = f"until {end.astimezone():%a %d %b %H:%M %Z}, for {format_time_span(end - now)}"
-            typer.echo(f'pool "{group.name}" frozen {span}')
+            print_outcome(freezes.freeze(actor, group, end, reason))
             if seconds is None:
                 warn(_describe_running_jobs(group, read_pool_snapshot(cluster.client, group.namespace)))
             return Goal(group, "frozen", partial(_freeze_progress, group))
@@ -114,14 +105,6 @@ def _reported_freeze_cause(group: Group, snapshot: PoolSnapshot) -> str | None:
     return next((entry.reason for entry in frozen), None)
 
 
-def _freeze_start(group: Group, now: datetime) -> datetime:
-    """Return the start time for a new freeze. A pool that is already frozen keeps its start time."""
-    current = FreezeAnnotation.read(group)
-    if current is not None and current.is_active(now) and current.since:
-        return current.since
-    return now.replace(microsecond=0)
-
-
 def _find_pools(cluster: Cluster, pool_names: list[str] | None) -> list[Group]:
     """Return the named pools. Without names, return all pools of one namespace, or of all with `--all-namespaces`.
 
@@ -135,27 +118,6 @@ def _find_pools(cluster: Cluster, pool_names: list[str] | None) -> list[Group]:
     if not groups:
         raise CommandError(f"no pools found in namespace {namespace}" if namespace else "no pools found")
     return groups
-
-
-def frozen_pool_warning(client: Client, slot: Node, now: datetime) -> str:
-    """Return a warning for a user who claims or releases a slot of a frozen pool, or "" if the pool is not frozen."""
-    try:
-        group = client.get(Group, slot.group, slot.namespace) if slot.group else None
-    except NotFoundError:
-        return ""
-    active_freeze = find_active_freeze(group, now)
-    if active_freeze is None:
-        return ""
-    return f"{active_freeze.message.rstrip('.')}. {slot.name} is not powered on or off until the freeze ends."
-
-
-def _set_freeze_annotation(client: Client, group: Group, value: str | None) -> None:
-    """Set the freeze annotation, or remove it if `value` is None.
-
-    The UID in the patch makes it fail if the pool was deleted and re-created with the same name.
-    """
-    metadata = {"uid": group.uid, "annotations": {names.ANNOTATION_FREEZE: value}}
-    client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))
 
 
 def _describe_running_jobs(group: Group, snapshot: PoolSnapshot) -> str:
@@ -201,19 +163,8 @@ def unfreeze(
         apply_to_each(cluster, _find_pools(cluster, pools), partial(_unfreeze_pool, cluster), seconds)
 
 
-def _unfreeze_pool(cluster: Cluster, group: Group) -> Goal | None:
-    current = FreezeAnnotation.read(group)
-    now = cluster.clock.now().replace(microsecond=0)
-    if current is None or not current.is_active(now):
-        typer.echo(f'pool "{group.name}" is not frozen')
-        return None
-    if current.until is None:  # The annotation has no readable end time.
-        _set_freeze_annotation(cluster.client, group, value=None)
-    else:
-        # Set the end time to now instead of removing the annotation. An operator that was down during the freeze needs
-        # that time to extend the claims' deadlines.
-        _set_freeze_annotation(cluster.client, group, replace(current, until=now).serialize())
-    typer.echo(f'pool "{group.name}" unfrozen')
+def _unfreeze_pool(cluster: Cluster, group: Group) -> Goal:
+    print_outcome(freezes.unfreeze(actor_for(cluster), group))
     return Goal(group, "unfrozen", partial(_unfreeze_progress, group))
 
 

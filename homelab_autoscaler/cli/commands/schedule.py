@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 from rich.console import Console
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
-from homelab_api.meta import format_time, parse_duration
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_autoscaler.actions import schedules
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     ContextOption,
@@ -22,41 +23,27 @@ from homelab_autoscaler.cli.connection import (
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
-from homelab_autoscaler.cli.output.times import describe_next_change, format_local_time
-from homelab_autoscaler.runtime import ConflictError, MergePatch
-from homelab_autoscaler.schedule.evaluation import current_calendar
+from homelab_autoscaler.cli.wait import actor_for, print_outcome
 from homelab_autoscaler.schedule.parser import (
-    Blocks,
-    format_override,
     parse_override,
-    parse_schedule,
     validate_override,
     validate_spec,
 )
 from homelab_autoscaler.schedule.slot_schedule import describe_schedule_provider
 from homelab_autoscaler.schedule.window import (
-    SEARCH_HORIZON,
     Calendar,
-    ScheduleOverride,
     active_exception,
     is_window_open,
     next_change,
 )
-from homelab_autoscaler.zones import to_utc_second
+from homelab_autoscaler.views.times import describe_next_change, format_local_time
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from zoneinfo import ZoneInfo
 
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.cli.cluster import Cluster
-    from homelab_autoscaler.runtime import Client
 
-    ComputeOverride = Callable[[Calendar, datetime, ScheduleOverride | None], ScheduleOverride | None]
-    """Takes the schedule, the current time and the current override. Returns the new one, or None to remove it."""
-
-_MAX_PATCH_ATTEMPTS: Final = 5
-"""Attempts to write an override. The operator may update the object between the read and the write."""
 _VALID_YEARS: Final = range(1970, 2200)
 """The years that `--at` accepts."""
 
@@ -106,38 +93,35 @@ def schedule(
     """
     if sum((at is not None, extend is not None, skip, follow)) > 1:
         raise UsageError("use only one of --at, --extend, --skip and --follow")
-    compute_override = _override_function(extend, skip=skip, follow=follow)
+    length = None if extend is None else schedules.parse_extension("--extend", extend)
     with open_cluster(kubeconfig, context, namespace) as cluster:
         machine = _find_scheduled_machine(cluster, name)
-        now = cluster.clock.now()
-        if machine.spec.schedule.is_reference:
-            _reject_future_flags(machine, cluster, at=at is not None, skip=skip)
-        if compute_override is not None:
-            machine = _apply_override(cluster.client, machine, now, compute_override)
-    calendar = _require_calendar(machine)
+        actor, now = actor_for(cluster), cluster.clock.now()
+        if at is not None and machine.spec.schedule.is_reference:
+            raise CommandError(
+                f'cannot show schedule "{machine.name}" at another time: {machine.spec.schedule.provider_label} '
+                "reports only whether it is active now. Omit --at."
+            )
+        outcome = None
+        if length:
+            outcome = schedules.extend(actor, machine, length)
+        elif skip or follow:
+            outcome = (schedules.skip if skip else schedules.follow)(actor, machine)
+    if outcome and isinstance(outcome.written, ScheduledMachine):
+        machine = outcome.written
+    calendar = schedules.require_calendar(machine)
     shown_time = _parse_at_flag(at, calendar.zone) if at else now
     if output:
         print_data(_schedule_json(machine, calendar, shown_time), output)
     else:
-        if compute_override is not None:
-            typer.echo(_confirmation(machine, calendar, now, cluster.command("schedule", name, "--follow")))
+        if outcome:
+            if not follow:
+                outcome.messages.append(f"To undo this, run: {cluster.command('schedule', name, '--follow')}")
+            print_outcome(outcome)
+            typer.echo()
         _print_schedule(machine, calendar, shown_time, now=None if at else now, days=days)
     for warning in _schedule_warnings(machine):
         warn(warning)
-
-
-def _reject_future_flags(machine: ScheduledMachine, cluster: Cluster, *, at: bool, skip: bool) -> None:
-    """Raise CommandError for the flags that need to know when a schedule provider's answer will change."""
-    cause = f"{machine.spec.schedule.provider_label} reports only whether it is active now"
-    if at:
-        raise CommandError(f'cannot show schedule "{machine.name}" at another time: {cause}. Omit --at.')
-    if skip:
-        example = format_override(ScheduleOverride(cluster.clock.now() + timedelta(hours=2), open=False))
-        raise CommandError(
-            f'cannot skip a window of schedule "{machine.name}": {cause}. To keep the machine out until a given time, '
-            f"run: kubectl annotate --overwrite -n {machine.namespace} scheduledmachine {machine.name} "
-            f"{ANNOTATION_OVERRIDE}={example}"
-        )
 
 
 def _schedule_json(machine: ScheduledMachine, calendar: Calendar, shown_time: datetime) -> JsonObject:
@@ -203,18 +187,6 @@ def _name_with_slot(machine: ScheduledMachine) -> str:
     return f"{machine.name} (machine {machine.spec.slot_ref.name})" if machine.spec.slot_ref else machine.name
 
 
-def _require_calendar(machine: ScheduledMachine) -> Calendar:
-    """Return the machine's parsed schedule.
-
-    Raises:
-        CommandError: The schedule is invalid. The message lists all errors.
-    """
-    errors = [str(problem) for problem in validate_spec(machine.spec) if problem.blocks is Blocks.SCHEDULE]
-    if errors:
-        raise CommandError("\n  ".join([f'schedule "{machine.name}" is invalid:', *errors]))
-    return current_calendar(machine) or parse_schedule(machine.spec.schedule)
-
-
 def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
     """Return the problems that may keep the machine from following the displayed schedule."""
     messages = [str(problem) for problem in validate_spec(machine.spec, machine.name)]
@@ -231,63 +203,6 @@ def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
     return messages
 
 
-def _override_function(extend: str | None, *, skip: bool, follow: bool) -> ComputeOverride | None:
-    """Return a function that computes the new override, or None if the flags request no change."""
-    if extend is not None:
-        try:
-            length = parse_duration(extend)
-        except ValueError as error:
-            raise UsageError(f"--extend: {error}") from error
-        if not timedelta(minutes=1) <= length <= SEARCH_HORIZON:
-            raise UsageError(f'--extend: "{extend}" must be between 1 minute and {SEARCH_HORIZON.days} days')
-        return lambda calendar, now, current: extend_window(calendar, now, current, length)
-    if skip:
-        return skip_window
-    if follow:
-        return lambda *_: None  # Removes the override.
-    return None
-
-
-def _apply_override(
-    client: Client, machine: ScheduledMachine, now: datetime, compute_override: ComputeOverride
-) -> ScheduledMachine:
-    """Write or remove the override annotation, and return the updated object.
-
-    The patch includes the resourceVersion. After a conflict, the override is computed again from the current object.
-    """
-    for _ in range(_MAX_PATCH_ATTEMPTS):
-        annotations = machine.metadata.annotations
-        calendar = _require_calendar(machine)
-        if machine.spec.schedule.is_reference:
-            calendar = Calendar(calendar.zone)  # The end of the window is unknown, so an extension counts from now.
-        new_override = compute_override(calendar, now, parse_override(annotations))
-        if new_override is not None and not machine.spec.is_enabled:
-            fields = " and ".join(machine.spec.disabled_fields)
-            raise CommandError(
-                f'cannot override schedule "{machine.name}", because it is disabled. Set {fields} to true.'
-            )
-        if new_override is None and ANNOTATION_OVERRIDE not in annotations:
-            return machine
-        text = None if new_override is None else format_override(new_override)
-        metadata = {"resourceVersion": machine.metadata.resource_version, "annotations": {ANNOTATION_OVERRIDE: text}}
-        try:
-            return client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
-        except ConflictError:
-            machine = client.get(ScheduledMachine, machine.name, machine.namespace)
-    raise CommandError(f'cannot update schedule "{machine.name}": another client keeps changing it. Try again.')
-
-
-def _confirmation(machine: ScheduledMachine, calendar: Calendar, now: datetime, undo_command: str) -> str:
-    """Return the confirmation message, including the command that undoes the override."""
-    subject = f'schedule "{machine.name}"'
-    manual_override = parse_override(machine.metadata.annotations)
-    if manual_override is None:
-        return f"{subject} has no override\n"
-    state = "open" if manual_override.open else "closed"
-    until = format_local_time(manual_override.until, calendar.zone, now)
-    return f"{subject} is kept {state} until {until}\nTo undo this, run: {undo_command}\n"
-
-
 def _parse_at_flag(text: str, zone: ZoneInfo) -> datetime:
     try:
         parsed = datetime.fromisoformat(text)
@@ -299,38 +214,3 @@ def _parse_at_flag(text: str, zone: ZoneInfo) -> datetime:
 
 
 app = single_command_app(schedule)
-
-
-def extend_window(
-    calendar: Calendar, now: datetime, current: ScheduleOverride | None, length: timedelta
-) -> ScheduleOverride:
-    """Return an override that extends the open window by `length`, or opens one now if none is open.
-
-    Raises:
-        CommandError: The open window never closes.
-    """
-    window_end = now
-    if is_window_open(calendar, now, current):
-        change = next_change(calendar, now, current)
-        if change is None:
-            raise CommandError(f"nothing to extend: the window stays open for the next {SEARCH_HORIZON.days} days")
-        window_end = change.at
-    return ScheduleOverride(to_utc_second(window_end + length), open=True)
-
-
-def skip_window(calendar: Calendar, now: datetime, current: ScheduleOverride | None) -> ScheduleOverride:
-    """Return an override that skips the rest of the open window, or the next window if none is open.
-
-    Raises:
-        CommandError: There is no upcoming window, or the window never closes.
-    """
-    window_start = now
-    if not is_window_open(calendar, now, current):
-        change = next_change(calendar, now, current)
-        if change is None:
-            raise CommandError(f"nothing to skip: no window opens in the next {SEARCH_HORIZON.days} days")
-        window_start = change.at
-    change = next_change(calendar, window_start, current)
-    if change is None:
-        raise CommandError("cannot skip a window that never closes. Set spec.enabled to false instead.")
-    return ScheduleOverride(to_utc_second(change.at), open=False)

@@ -14,6 +14,7 @@ from rich.text import Text
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, WakeFor
+from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     AllNamespacesOption,
@@ -24,7 +25,6 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
-from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.output.formats import OutputFormat, OutputFormatOption, print_data, print_table
 from homelab_autoscaler.cli.output.status_table import (
     capi_table,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.output.times import format_time_span
+from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

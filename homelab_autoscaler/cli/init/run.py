@@ -16,6 +16,7 @@ from pydantic import ValidationError
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_api.v2alpha1.demand import WakeFor
+from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.init.answers import contradicts
 from homelab_autoscaler.cli.init.autoscaling import (
@@ -27,7 +28,6 @@ from homelab_autoscaler.cli.init.autoscaling import (
 )
 from homelab_autoscaler.cli.init.discovery import lookup_slot
 from homelab_autoscaler.cli.init.settings import DeviceForm
-from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents

@@ -12,13 +12,13 @@ from homelab_api import names
 from homelab_api.meta import Conditions, KubeModel, KubeObject, ResourceInfo, abbreviate
 from homelab_api.revision import SCHEMA_REVISION
 from homelab_autoscaler.cli.connection import (
-    APPLY_CRDS_HINT,
     CUSTOM_RESOURCES,
     ServerUnavailableError,
     check_cluster,
     describe_api_error,
 )
 from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.runtime import ApiError, Client
 from homelab_autoscaler.runtime.client import Transport
 from homelab_autoscaler.slot import annotation_values

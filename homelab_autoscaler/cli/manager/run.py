@@ -19,8 +19,7 @@ from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, wait_for
 from homelab_autoscaler.cli.manager.web import add_web_ui
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, fetch_own_service_account
 from homelab_autoscaler.cli.ports import check_free
-from homelab_autoscaler.cli.settings_flags import read_settings
-from homelab_autoscaler.cli.time_flags import parse_seconds
+from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF, Trigger

@@ -14,9 +14,9 @@ from rich.console import Console
 
 from homelab_api.fivespot.v1beta1 import Schedule, ScheduledMachine
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
-from homelab_autoscaler.cli.output.times import describe_next_change
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_spec
 from homelab_autoscaler.schedule.window import next_change
+from homelab_autoscaler.views.times import describe_next_change
 
 PAGE = (Path(__file__).resolve().parents[3] / "docs/guides/schedules.md").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"^```(\w*)\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL)

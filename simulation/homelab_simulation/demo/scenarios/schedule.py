@@ -19,9 +19,9 @@ from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, SlotPhase
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
-from homelab_autoscaler.cli.output.times import describe_next_change
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.schedule.parser import parse_schedule
+from homelab_autoscaler.views.times import describe_next_change
 from homelab_simulation.demo import pool, workstation
 from homelab_simulation.demo.scenarios.base import (
     START_TIMEOUT,

@@ -15,9 +15,9 @@ from homelab_api.core import CoreNode, Namespace
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
+from homelab_autoscaler.actions.lookup import find_closed_schedule
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, source_of
-from homelab_autoscaler.cli.lookup import find_closed_schedule
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from kube_sandbox.apimachinery import resources

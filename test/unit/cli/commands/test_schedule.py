@@ -7,15 +7,15 @@ from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
 import pytest
+from homelab_autoscaler.actions.errors import ActionError
 from rich.console import Console
 
 from homelab_api.fivespot.v1beta1 import Schedule
-from homelab_autoscaler.cli.commands.schedule import extend_window, skip_window
-from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.actions.schedules import extend_window, skip_window
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
-from homelab_autoscaler.cli.output.times import describe_next_change, format_local_time, format_time_span
 from homelab_autoscaler.schedule.parser import parse_schedule
 from homelab_autoscaler.schedule.window import ScheduleOverride
+from homelab_autoscaler.views.times import describe_next_change, format_local_time, format_time_span
 
 BERLIN = ZoneInfo("Europe/Berlin")
 OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"], "timezone": "Europe/Berlin"}
@@ -189,9 +189,9 @@ def test_skip_closes_current_window_or_else_the_next():
 def test_extend_and_skip_fail_when_schedule_never_changes():
     now = berlin("2026-03-02 12:00")
     always, never = calendar(windows=[{"from": "00:00", "to": "24:00"}]), calendar(daysOfWeek=[], hoursOfDay=[])
-    with pytest.raises(CommandError, match="stays open for the next 400 days"):
+    with pytest.raises(ActionError, match="stays open for the next 400 days"):
         extend_window(always, now, None, timedelta(hours=1))
-    with pytest.raises(CommandError, match=r"Set spec\.enabled to false"):
+    with pytest.raises(ActionError, match=r"Set spec\.enabled to false"):
         skip_window(always, now, None)
-    with pytest.raises(CommandError, match="no window opens in the next 400 days"):
+    with pytest.raises(ActionError, match="no window opens in the next 400 days"):
         skip_window(never, now, None)

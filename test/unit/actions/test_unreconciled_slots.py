@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
+from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.runtime import TransportError
 from homelab_autoscaler.views.snapshot import is_unreconciled
 

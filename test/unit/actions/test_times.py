@@ -1,12 +1,12 @@
-"""Tests for parsing time flags such as `--until`."""
+"""Tests for parsing the end time of a claim or a freeze."""
 
 import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from homelab_autoscaler.actions.errors import InvalidInputError
 
-from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.time_flags import parse_future_time
+from homelab_autoscaler.actions.times import parse_future_time
 
 WEEK = timedelta(days=7)
 
@@ -31,7 +31,7 @@ def berlin_time_zone(monkeypatch):
         ("2026-03-05T00:00:00Z", "2026-03-04T12:00:00+00:00", "2026-03-05T00:00:00+00:00"),
     ],
 )
-def test_time_flag_accepts_time_of_day_duration_and_timestamp(text, now, expected):
+def test_end_time_accepts_time_of_day_duration_and_timestamp(text, now, expected):
     assert parse_future_time("--until", text, datetime.fromisoformat(now), WEEK) == datetime.fromisoformat(expected)
 
 
@@ -48,6 +48,6 @@ def test_time_flag_accepts_time_of_day_duration_and_timestamp(text, now, expecte
         ("99999999999999h", "not a valid time"),
     ],
 )
-def test_time_flag_rejects_malformed_past_and_distant_values(text, message):
-    with pytest.raises(UsageError, match=f"--until: .*{message}"):
+def test_end_time_rejects_malformed_past_and_distant_values(text, message):
+    with pytest.raises(InvalidInputError, match=f"--until: .*{message}"):
         parse_future_time("--until", text, datetime(2026, 3, 4, 12, tzinfo=UTC), WEEK)

@@ -1,6 +1,6 @@
-"""API lookups that several commands share.
+"""API lookups that several actions and commands share.
 
-They read a slot's schedules and detect slots that the operator has never reconciled.
+They read a slot's pool and schedules, and detect slots that the operator has never reconciled.
 """
 
 from __future__ import annotations
@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
-from homelab_autoscaler.runtime import ApiError, KindNotServedError
+from homelab_autoscaler.runtime import ApiError, KindNotServedError, NotFoundError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule, SlotSchedules
 from homelab_autoscaler.slot.takeover import MOVE_HINT
@@ -19,9 +19,23 @@ from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
-    from datetime import datetime
+    from datetime import datetime, timedelta
 
     from homelab_autoscaler.runtime import Client
+
+
+def find_pool(client: Client, slot: Node) -> Group | None:
+    """Return the slot's Group, or None if it has none or the Group does not exist."""
+    try:
+        return client.get(Group, slot.group, slot.namespace) if slot.group else None
+    except NotFoundError:
+        return None
+
+
+def get_max_provision_time(client: Client, slot: Node) -> timedelta | None:
+    """Return the `maxNodeProvisionTime` of the slot's pool, or None if it is unset or the pool does not exist."""
+    group = find_pool(client, slot)
+    return group.spec.max_node_provision_time if group else None
 
 
 def list_slot_schedules(client: Client, slot: Node) -> list[ScheduledMachine]:

@@ -6,38 +6,32 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
-import typer
-
 from homelab_api import names
 from homelab_api.v2alpha1 import Node, NodeClaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import MANUAL
-from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.runtime import AlreadyExistsError, ForbiddenError, MergePatch, NotFoundError
 from homelab_autoscaler.slot.shed_record import ShedRecord
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.cli.cluster import Cluster
+    from homelab_autoscaler.actions.base import Actor
 
 _LONG_AGO: Final = datetime(2000, 1, 1, tzinfo=UTC)
 """An expiry that has passed even if the user's clock is wrong."""
 
 
-def forget_shed_claim(cluster: Cluster, target: NodeClaim | Node) -> bool:
-    """Discard the shed claim of the slot, or of the claim's slot. Return whether there was one."""
+def forget_shed_claim(actor: Actor, slot: Node) -> bool:
+    """Discard the slot's shed claim. Return whether there was one."""
+    if (record := ShedRecord.read(slot)) is None:
+        return False
+    patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SHED_CLAIM: None}}})
     try:
-        slot = cluster.client.get(Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
-        if (record := ShedRecord.read(slot)) is None:
-            return False
-        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SHED_CLAIM: None}}})
-        try:
-            cluster.client.patch(Node, slot.name, slot.namespace, patch)
-        except ForbiddenError:
-            _ask_operator_to_forget(cluster, slot, record)
+        actor.client.patch(Node, slot.name, slot.namespace, patch)
+    except ForbiddenError:
+        _ask_operator_to_forget(actor, slot, record)
     except NotFoundError:
         return False
-    typer.echo(f"the claim of {slot.name} will not be restored after the power cut")
     return True
 
 
@@ -46,9 +40,9 @@ def is_discard_request(claim: NodeClaim) -> bool:
     return claim.spec.expires_at == _LONG_AGO
 
 
-def _ask_operator_to_forget(cluster: Cluster, slot: Node, record: ShedRecord) -> None:
+def _ask_operator_to_forget(actor: Actor, slot: Node, record: ShedRecord) -> None:
     """Make the operator remove the record, for a user who may write claims but not slots."""
-    client = cluster.client
+    client = actor.client
     for claim in list_claims_for_slots(client, slot.namespace, {slot.name}):
         if claim.active and not is_discard_request(claim):
             annotations = {names.ANNOTATION_END_REASON: str(Reason.DELETED_BY_HAND)}
@@ -58,6 +52,6 @@ def _ask_operator_to_forget(cluster: Cluster, slot: Node, record: ShedRecord) ->
                 )
                 return
     # Any new claim replaces the record. This one ends at once, without a power command.
-    factory = ClaimFactory(client, cluster.clock, read_settings(flag_values={}))
+    factory = ClaimFactory(client, actor.clock, actor.settings)
     with suppress(AlreadyExistsError):
         client.create(factory.build(slot, ClaimRequest(MANUAL, expires_at=_LONG_AGO, handover_from=record.claim_uid)))

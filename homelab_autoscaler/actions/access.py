@@ -1,0 +1,77 @@
+"""The RBAC permissions that each action needs, so that a user interface can hide the actions that would be denied.
+
+These checks enforce nothing. The API server authorizes each request that an action sends.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
+
+if TYPE_CHECKING:
+    from homelab_api.meta import KubeObject
+
+
+class Action(StrEnum):
+    """Something that a user can do. The target is a slot, a ScheduledMachine or a Group."""
+
+    CLAIM = "claim"
+    RELEASE = "release"
+    RECLAIM = "reclaim"
+    RETURN = "return"
+    EXTEND = "extend"
+    SKIP = "skip"
+    FOLLOW = "follow"
+    FREEZE = "freeze"
+    UNFREEZE = "unfreeze"
+
+
+@dataclass(frozen=True, slots=True)
+class Access:
+    """A permission, with the fields of a SubjectAccessReview's `resourceAttributes`. An empty name means all names."""
+
+    verb: str
+    group: str
+    resource: str
+    namespace: str
+    name: str = ""
+
+
+_WRITES: Final[dict[Action, tuple[type[KubeObject], tuple[str, ...]]]] = {
+    Action.CLAIM: (NodeClaim, ("create",)),
+    Action.RELEASE: (NodeClaim, ("patch", "delete")),
+    # An admission policy checks the custom verb "reclaim".
+    Action.RECLAIM: (NodeReclaim, ("create", "reclaim")),
+    Action.RETURN: (NodeReclaim, ("delete", "reclaim")),
+    Action.EXTEND: (ScheduledMachine, ("patch",)),
+    Action.SKIP: (ScheduledMachine, ("patch",)),
+    Action.FOLLOW: (ScheduledMachine, ("patch",)),
+    Action.FREEZE: (Group, ("patch",)),
+    Action.UNFREEZE: (Group, ("patch",)),
+}
+
+
+def required_access(action: Action, target: KubeObject) -> tuple[Access, ...]:
+    """Return the permissions for the main write of an action.
+
+    Args:
+        action: The action.
+        target: The ScheduledMachine for a schedule action, the Group for a freeze action, and otherwise the slot.
+    """
+    kind, verbs = _WRITES[action]
+    resource = kind.resource
+    # A claim's name is not known in advance, and RBAC cannot restrict `create` by name.
+    return tuple(
+        Access(
+            verb,
+            resource.group,
+            resource.plural,
+            target.namespace,
+            name="" if kind is NodeClaim or verb == "create" else target.name,
+        )
+        for verb in verbs
+    )

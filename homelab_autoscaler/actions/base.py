@@ -1,0 +1,69 @@
+"""The argument and the result that all actions share."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.settings import Settings
+
+if TYPE_CHECKING:
+    from datetime import datetime, tzinfo
+
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.runtime import Client, Clock
+
+_MAX_NAME_LENGTH: Final = 256
+"""The limit of a NodeClaim's `spec.requestedBy`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Actor:
+    """The user or program that performs an action.
+
+    Attributes:
+        client: Sends requests with the credentials that the action is authorized with.
+        name: Recorded on the claims, reclaims and freezes that the actor creates. Empty to record no name.
+        zone: The time zone of times in messages. None uses this computer's.
+    """
+
+    client: Client
+    clock: Clock
+    name: str = ""
+    zone: tzinfo | None = None
+    settings: Settings = field(default_factory=Settings)
+
+    @property
+    def recorded_name(self) -> str:
+        """The name, shortened to fit the API's limit."""
+        return self.name[:_MAX_NAME_LENGTH]
+
+    def with_name(self, reason: str) -> str:
+        """Return a reason with the actor's name appended, such as `video editing (by alice)`."""
+        if not self.name:
+            return reason
+        return f"{reason} (by {self.recorded_name})" if reason else f"by {self.recorded_name}"
+
+    def format_time(self, timestamp: datetime) -> str:
+        """Format a time like `Wed 04 Mar 18:00 CET`."""
+        return f"{timestamp.astimezone(self.zone):%a %d %b %H:%M %Z}"
+
+
+@dataclass(slots=True)
+class Outcome:
+    """What an action did.
+
+    Attributes:
+        messages: One line for each change, or one that says that no change was needed.
+        warnings: Reasons why the change may not have the effect that the user expects.
+        written: The NodeClaim after `claim`, or the ScheduledMachine after a schedule action. Otherwise None.
+    """
+
+    messages: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    written: KubeObject | None = None
+
+    def warn(self, message: str) -> None:
+        """Add a warning, unless the message is empty."""
+        if message:
+            self.warnings.append(message)

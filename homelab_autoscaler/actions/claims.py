@@ -1,0 +1,235 @@
+"""Claims and releases a machine for a user."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.meta import format_time
+from homelab_api.partial import UNREADABLE_FIX
+from homelab_api.v2alpha1 import (
+    ClaimCondition,
+    Node,
+    NodeClaim,
+    Reason,
+)
+from homelab_autoscaler.actions.base import Actor, Outcome
+from homelab_autoscaler.actions.errors import ActionError, ClosedWindowError, NotClaimedError
+from homelab_autoscaler.actions.freezes import frozen_pool_warning
+from homelab_autoscaler.actions.lookup import (
+    find_closed_schedule,
+    get_max_provision_time,
+    unreconciled_slots_warning,
+)
+from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard_request
+from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
+from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
+from homelab_autoscaler.demand.idle import NEEDED_BY_PODS
+from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.views.times import format_time_span
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
+
+
+MAX_CLAIM_DURATION: Final = timedelta(days=366)
+"""A later expiry is probably a typo. To keep a machine on indefinitely, claim it without an expiry."""
+
+
+def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool = False) -> Outcome:
+    """Keep the machine on until `expires_at`, or until it is released if that is None.
+
+    If a user has already claimed the machine, this changes when that claim expires.
+
+    Args:
+        actor: The user.
+        slot: The machine's slot.
+        expires_at: A time at most `MAX_CLAIM_DURATION` away.
+        force: Claim the machine even if its schedule window is closed.
+
+    Raises:
+        ActionError: Another source has claimed the machine, or its schedule or a power cut forbids a claim.
+    """
+    existing = find_manual_claim(actor.client, slot)
+    # The claim of a manual power-on must expire, so a claim without an end replaces it.
+    if existing is None or (expires_at is None and source_of(existing) is MANUAL_POWER_ON):
+        return _create_claim(actor, slot, expires_at, force=force)
+    return _update_expiry(actor, existing, expires_at)
+
+
+def find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
+    """Return the claim with which a user, or a manual power-on, currently requests the slot's machine, or None."""
+    claims = list_claims_for_slots(client, slot.namespace, {slot.name})
+    requesting = (entry for entry in claims if entry.wants_machine and not entry.spec.unsupported_reason)
+    return next((entry for entry in requesting if source_of(entry) in {MANUAL, MANUAL_POWER_ON}), None)
+
+
+def _create_claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool) -> Outcome:
+    client, now = actor.client, actor.clock.now()
+    request = ClaimRequest(
+        MANUAL,
+        expires_at=expires_at,
+        max_node_provision_time=get_max_provision_time(client, slot),
+        annotations=_outside_window_annotations(slot, find_closed_schedule(client, slot, now), force=force),
+        requested_by=actor.recorded_name,
+    )
+    factory = ClaimFactory(client, actor.clock, actor.settings)
+    try:
+        claims = list_claims_for_slots(client, slot.namespace, {slot.name})
+        created = factory.create(slot, request.with_handover(claims), read_at=None)
+    except SlotUnavailableError as error:
+        raise ActionError(str(error)) from error
+    if created.spec.expires_at != expires_at:
+        # The API server dropped the field because its CRD is outdated. This claim would never expire.
+        factory.release(created, Reason.DELETED_BY_HAND)
+        raise ActionError(
+            f"cannot claim {slot.name} with an expiry time, because the NodeClaim CRD is outdated. The claim was "
+            f"released. {APPLY_CRDS_HINT}"
+        )
+    expiry = f"; {_describe_expiry(actor, expires_at)}" if expires_at else ""
+    outcome = Outcome([f'nodeclaim "{created.name}" created for {slot.name}{expiry}'], written=created)
+    outcome.warn(unreconciled_slots_warning(client, [slot], slot.namespace) or frozen_pool_warning(client, slot, now))
+    if slot.spec.unsupported_reason:
+        outcome.warn(f"{slot.name} is not powered on or off: {slot.spec.unsupported_reason}. {UNREADABLE_FIX}.")
+    return outcome
+
+
+def _update_expiry(actor: Actor, existing: NodeClaim, expires_at: datetime | None) -> Outcome:
+    if expires_at == existing.spec.expires_at:
+        return Outcome(
+            [f'nodeclaim "{existing.name}" unchanged; {_describe_expiry(actor, expires_at)}'], written=existing
+        )
+    # The UID makes the patch fail if another claim has taken the name.
+    spec = {"expiresAt": format_time(expires_at) if expires_at else None}
+    patch = MergePatch({"metadata": {"uid": existing.uid}, "spec": spec})
+    try:
+        updated = actor.client.patch(NodeClaim, existing.name, existing.namespace, patch)
+    except (NotFoundError, ConflictError):
+        updated = None
+    if updated is None or not updated.wants_machine:
+        raise ActionError(f'nodeclaim "{existing.name}" has just ended. Try again.')
+    return Outcome([f'nodeclaim "{existing.name}" updated; {_describe_expiry(actor, expires_at)}'], written=updated)
+
+
+def _describe_expiry(actor: Actor, expires_at: datetime | None) -> str:
+    if expires_at is None:
+        return "lasts until it is released"
+    return f"expires {actor.format_time(expires_at)}, in {format_time_span(expires_at - actor.clock.now())}"
+
+
+def _outside_window_annotations(slot: Node, closed_schedule: ClosedSchedule | None, *, force: bool) -> dict[str, str]:
+    """Return the annotation that allows a claim outside the slot's schedule window, or {} if none is needed.
+
+    Raises:
+        ActionError: The schedule's `spec.killSwitch` is on, or the window is closed and `force` is not set.
+    """
+    if closed_schedule is None:
+        return {}
+    if closed_schedule.kill_switch or not force:
+        rejection = ActionError if closed_schedule.kill_switch else ClosedWindowError
+        raise rejection(f"cannot claim {slot.name}: {closed_schedule.message.rstrip('.')}.")
+    return {ANNOTATION_OUTSIDE_WINDOW: "true"}
+
+
+def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False) -> Outcome:
+    """Release a claim, or a slot's active claim, so that the operator drains the machine and powers it off.
+
+    This also stops the operator from renewing a failed manual claim, and from restoring a claim after a power cut.
+
+    Args:
+        actor: The user.
+        target: The claim or the slot.
+        force: Delete the pods that cannot be evicted. This also applies to a drain that is already in progress.
+
+    Raises:
+        NotClaimedError: There was nothing to release or to force.
+    """
+    client, outcome = actor.client, Outcome()
+    slot = find_slot(client, target)
+    if slot and (failed := _delete_renewable_claim(client, slot)):
+        outcome.messages.append(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
+    if slot and forget_shed_claim(actor, slot):
+        outcome.messages.append(f"the claim of {slot.name} will not be restored after the power cut")
+    if isinstance(target, NodeClaim):
+        _release_claim(actor, target, outcome, force=force)
+    else:
+        claims = list_claims_for_slots(client, target.namespace, {target.name})
+        if active := [candidate for candidate in claims if candidate.active and not is_discard_request(candidate)]:
+            released = min(active, key=lambda candidate: (candidate.deleting, candidate.name))
+            _release_claim(actor, released, outcome, force=force)
+        elif force and _force_unclaimed_drain(client, target, claims):
+            outcome.messages.append(f"{target.name} will be powered off; pods that cannot be evicted are deleted")
+    if not outcome.messages:
+        raise NotClaimedError(f"{target.name} has no active claim.")
+    if slot:
+        outcome.warn(frozen_pool_warning(client, slot, actor.clock.now()))
+    return outcome
+
+
+def find_slot(client: Client, target: NodeClaim | Node) -> Node | None:
+    """Read the slot again, or read the claim's slot. Return None if the slot does not exist."""
+    try:
+        return client.get(Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
+    except NotFoundError:
+        return None  # A claim can outlive its slot.
+
+
+def _delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
+    """Delete and return the failed claim that the operator would otherwise renew, if the slot has one."""
+    failed = find_claim_to_renew(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
+    if failed is None:
+        return None
+    try:
+        client.delete(NodeClaim, failed.name, failed.namespace, uid=failed.uid)
+    except NotFoundError:
+        return None
+    return failed
+
+
+def _release_claim(actor: Actor, released: NodeClaim, outcome: Outcome, *, force: bool) -> None:
+    subject, slot_name = f'nodeclaim "{released.name}"', released.slot_name
+    if released.deleting:
+        outcome.messages.append(f"{subject} is already released; {slot_name} is shutting down")
+    else:
+        ClaimFactory(actor.client, actor.clock, actor.settings).release(released, Reason.DELETED_BY_HAND)
+        outcome.messages.append(f"{subject} released; {slot_name} will be drained and powered off")
+        if (idle := released.condition(ClaimCondition.IDLE)) and idle.reason == NEEDED_BY_PODS:
+            outcome.warn(
+                f"pods need {slot_name} and may wake it again. To keep it off, set spec.paused of its slot to true."
+            )
+    if not force:
+        return
+    try:  # This comes second, so that an interrupted action cannot affect how the claim ends later.
+        _request_force(actor.client, released, "true")
+    except ApiError as error:
+        raise ActionError(f"{subject} is released, but its drain could not be forced: {error}") from error
+    outcome.messages.append(f"pods on {slot_name} that cannot be evicted are deleted")
+
+
+def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) -> bool:
+    """Force the drain of a machine that has no active claim. Return False if no shutdown is in progress."""
+    record = ShutdownRecord.read(slot)
+    if not record.in_progress:
+        return False
+    failed_claim = next((entry for entry in claims if entry.uid == record.claim_uid and entry.committed), None)
+    if failed_claim is None:
+        _request_force(client, slot, record.job_name)
+    else:
+        _request_force(client, failed_claim, "true")
+    return True
+
+
+def _request_force(client: Client, target: NodeClaim | Node, value: str) -> None:
+    metadata = {"uid": target.uid, "annotations": {names.ANNOTATION_FORCE_DRAIN: value}}
+    with suppress(NotFoundError):  # A claim that never had its machine disappears as soon as it is released.
+        client.patch(type(target), target.name, target.namespace, MergePatch({"metadata": metadata}))

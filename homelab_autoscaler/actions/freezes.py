@@ -1,0 +1,69 @@
+"""Freezes and unfreezes a pool."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.actions.base import Actor, Outcome
+from homelab_autoscaler.actions.lookup import find_pool
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import FreezeAnnotation, find_active_freeze
+from homelab_autoscaler.views.times import format_time_span
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Client
+
+
+def freeze(actor: Actor, group: Group, until: datetime, reason: str = "") -> Outcome:
+    """Freeze the pool until a time at most `MAX_FREEZE_DURATION` away. This replaces an earlier freeze."""
+    now = actor.clock.now()
+    annotation = FreezeAnnotation(until=until, since=_freeze_start(group, now), reason=actor.with_name(reason))
+    _set_freeze_annotation(actor.client, group, annotation.serialize())
+    return Outcome(
+        [f'pool "{group.name}" frozen until {actor.format_time(until)}, for {format_time_span(until - now)}']
+    )
+
+
+def unfreeze(actor: Actor, group: Group) -> Outcome:
+    """End the pool's freeze now, if a user has frozen it."""
+    current = FreezeAnnotation.read(group)
+    now = actor.clock.now().replace(microsecond=0)
+    if current is None or not current.is_active(now):
+        return Outcome([f'pool "{group.name}" is not frozen'])
+    if current.until is None:  # The annotation has no readable end time.
+        _set_freeze_annotation(actor.client, group, value=None)
+    else:
+        # Set the end time to now instead of removing the annotation. An operator that was down during the freeze needs
+        # that time to extend the claims' deadlines.
+        _set_freeze_annotation(actor.client, group, replace(current, until=now).serialize())
+    return Outcome([f'pool "{group.name}" unfrozen'])
+
+
+def frozen_pool_warning(client: Client, slot: Node, now: datetime) -> str:
+    """Return a warning for a user who claims or releases a slot of a frozen pool, or "" if the pool is not frozen."""
+    active_freeze = find_active_freeze(find_pool(client, slot), now)
+    if active_freeze is None:
+        return ""
+    return f"{active_freeze.message.rstrip('.')}. {slot.name} is not powered on or off until the freeze ends."
+
+
+def _freeze_start(group: Group, now: datetime) -> datetime:
+    """Return the start time for a new freeze. A pool that is already frozen keeps its start time."""
+    current = FreezeAnnotation.read(group)
+    if current is not None and current.is_active(now) and current.since:
+        return current.since
+    return now.replace(microsecond=0)
+
+
+def _set_freeze_annotation(client: Client, group: Group, value: str | None) -> None:
+    """Set the freeze annotation, or remove it if `value` is None.
+
+    The UID in the patch makes it fail if the pool was deleted and re-created with the same name.
+    """
+    metadata = {"uid": group.uid, "annotations": {names.ANNOTATION_FREEZE: value}}
+    client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))

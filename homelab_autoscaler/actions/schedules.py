@@ -1,0 +1,173 @@
+"""Overrides a schedule once. An override expires automatically."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.meta import parse_duration
+from homelab_autoscaler.actions.base import Actor, Outcome
+from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
+from homelab_autoscaler.runtime import ConflictError, MergePatch
+from homelab_autoscaler.schedule.evaluation import current_calendar
+from homelab_autoscaler.schedule.parser import (
+    Blocks,
+    format_override,
+    parse_override,
+    parse_schedule,
+    validate_spec,
+)
+from homelab_autoscaler.schedule.window import (
+    SEARCH_HORIZON,
+    Calendar,
+    ScheduleOverride,
+    is_window_open,
+    next_change,
+)
+from homelab_autoscaler.views.times import format_local_time
+from homelab_autoscaler.zones import to_utc_second
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.runtime import Client
+
+    ComputeOverride = Callable[[Calendar, datetime, ScheduleOverride | None], ScheduleOverride | None]
+    """Takes the schedule, the current time and the current override. Returns the new one, or None to remove it."""
+
+
+_MAX_PATCH_ATTEMPTS: Final = 5
+"""Attempts to write an override. The operator may update the object between the read and the write."""
+
+
+def parse_extension(field: str, text: str) -> timedelta:
+    """Parse the duration by which to extend a window. `field` names the flag or field in the error.
+
+    Raises:
+        InvalidInputError: The duration is malformed, too short or too long.
+    """
+    try:
+        length = parse_duration(text)
+    except ValueError as error:
+        raise InvalidInputError(f"{field}: {error}") from error
+    if not timedelta(minutes=1) <= length <= SEARCH_HORIZON:
+        raise InvalidInputError(f'{field}: "{text}" must be between 1 minute and {SEARCH_HORIZON.days} days')
+    return length
+
+
+def extend(actor: Actor, machine: ScheduledMachine, length: timedelta) -> Outcome:
+    """Extend the open window by `length`, or open one now. Each call extends it further.
+
+    Raises:
+        ActionError: The schedule is invalid or disabled, or its window never closes.
+    """
+    return _override(actor, machine, lambda calendar, now, current: extend_window(calendar, now, current, length))
+
+
+def skip(actor: Actor, machine: ScheduledMachine) -> Outcome:
+    """Close the open window now, or skip the next one. Each call skips one more window.
+
+    Raises:
+        ActionError: The schedule is invalid or disabled, or the end of the window is unknown.
+    """
+    if machine.spec.schedule.is_reference:
+        example = format_override(ScheduleOverride(actor.clock.now() + timedelta(hours=2), open=False))
+        raise ActionError(
+            f'cannot skip a window of schedule "{machine.name}": {machine.spec.schedule.provider_label} reports only '
+            f"whether it is active now. To keep the machine out until a given time, run: kubectl annotate --overwrite "
+            f"-n {machine.namespace} scheduledmachine {machine.name} {ANNOTATION_OVERRIDE}={example}"
+        )
+    return _override(actor, machine, skip_window)
+
+
+def follow(actor: Actor, machine: ScheduledMachine) -> Outcome:
+    """Remove the override, so that the machine follows its schedule again."""
+    return _override(actor, machine, lambda *_: None)
+
+
+def _override(actor: Actor, machine: ScheduledMachine, compute_override: ComputeOverride) -> Outcome:
+    now = actor.clock.now()
+    machine = _apply_override(actor.client, machine, now, compute_override)
+    override = parse_override(machine.metadata.annotations)
+    if override is None:
+        return Outcome([f'schedule "{machine.name}" has no override'], written=machine)
+    until = format_local_time(override.until, require_calendar(machine).zone, now)
+    state = "open" if override.open else "closed"
+    return Outcome([f'schedule "{machine.name}" is kept {state} until {until}'], written=machine)
+
+
+def _apply_override(
+    client: Client, machine: ScheduledMachine, now: datetime, compute_override: ComputeOverride
+) -> ScheduledMachine:
+    """Write or remove the override annotation, and return the updated object.
+
+    The patch includes the resourceVersion. After a conflict, the override is computed again from the current object.
+    """
+    for _ in range(_MAX_PATCH_ATTEMPTS):
+        annotations = machine.metadata.annotations
+        calendar = require_calendar(machine)
+        if machine.spec.schedule.is_reference:
+            calendar = Calendar(calendar.zone)  # The end of the window is unknown, so an extension counts from now.
+        new_override = compute_override(calendar, now, parse_override(annotations))
+        if new_override is not None and not machine.spec.is_enabled:
+            fields = " and ".join(machine.spec.disabled_fields)
+            raise ActionError(
+                f'cannot override schedule "{machine.name}", because it is disabled. Set {fields} to true.'
+            )
+        if new_override is None and ANNOTATION_OVERRIDE not in annotations:
+            return machine
+        text = None if new_override is None else format_override(new_override)
+        metadata = {"resourceVersion": machine.metadata.resource_version, "annotations": {ANNOTATION_OVERRIDE: text}}
+        try:
+            return client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
+        except ConflictError:
+            machine = client.get(ScheduledMachine, machine.name, machine.namespace)
+    raise ActionError(f'cannot update schedule "{machine.name}": another client keeps changing it. Try again.')
+
+
+def require_calendar(machine: ScheduledMachine) -> Calendar:
+    """Return the machine's parsed schedule.
+
+    Raises:
+        ActionError: The schedule is invalid. The message lists all errors.
+    """
+    errors = [str(problem) for problem in validate_spec(machine.spec) if problem.blocks is Blocks.SCHEDULE]
+    if errors:
+        raise ActionError("\n  ".join([f'schedule "{machine.name}" is invalid:', *errors]))
+    return current_calendar(machine) or parse_schedule(machine.spec.schedule)
+
+
+def extend_window(
+    calendar: Calendar, now: datetime, current: ScheduleOverride | None, length: timedelta
+) -> ScheduleOverride:
+    """Return an override that extends the open window by `length`, or opens one now if none is open.
+
+    Raises:
+        ActionError: The open window never closes.
+    """
+    window_end = now
+    if is_window_open(calendar, now, current):
+        change = next_change(calendar, now, current)
+        if change is None:
+            raise ActionError(f"nothing to extend: the window stays open for the next {SEARCH_HORIZON.days} days")
+        window_end = change.at
+    return ScheduleOverride(to_utc_second(window_end + length), open=True)
+
+
+def skip_window(calendar: Calendar, now: datetime, current: ScheduleOverride | None) -> ScheduleOverride:
+    """Return an override that skips the rest of the open window, or the next window if none is open.
+
+    Raises:
+        ActionError: There is no upcoming window, or the window never closes.
+    """
+    window_start = now
+    if not is_window_open(calendar, now, current):
+        change = next_change(calendar, now, current)
+        if change is None:
+            raise ActionError(f"nothing to skip: no window opens in the next {SEARCH_HORIZON.days} days")
+        window_start = change.at
+    change = next_change(calendar, window_start, current)
+    if change is None:
+        raise ActionError("cannot skip a window that never closes. Set spec.enabled to false instead.")
+    return ScheduleOverride(to_utc_second(change.at), open=False)
