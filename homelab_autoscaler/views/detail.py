@@ -23,8 +23,8 @@ from homelab_autoscaler.runtime.errors import DeadlineExceededError
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.views.energy import last_claim_figures
-from homelab_autoscaler.views.explain import explain_slot
-from homelab_autoscaler.views.explain_details import job_state
+from homelab_autoscaler.views.explain.details import job_state
+from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.history import recent_boots, status_transitions
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.models import ClaimReport, JobReport, MachineDetail

@@ -35,9 +35,9 @@ from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.views.base import to_json
-from homelab_autoscaler.views.explain import explain_slot
-from homelab_autoscaler.views.explain_capi import explain_capi_machine
-from homelab_autoscaler.views.explain_pod import PodExplanation, explain_pod, explain_pod_partly
+from homelab_autoscaler.views.explain.capi import explain_capi_machine
+from homelab_autoscaler.views.explain.pod import PodExplanation, explain_pod, explain_pod_partly
+from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.text import CommandBuilder
 
 if TYPE_CHECKING:

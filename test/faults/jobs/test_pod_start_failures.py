@@ -11,7 +11,7 @@ from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.views.explain import explain_slot
+from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.text import CommandBuilder
 from kube_sandbox.kubelet.runtime import NotReadyYetError, StartError
 

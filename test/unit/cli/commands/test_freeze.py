@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.commands.status import overview
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
-from homelab_autoscaler.views.explain import explain_slot
+from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 from homelab_autoscaler.views.text import CommandBuilder
 

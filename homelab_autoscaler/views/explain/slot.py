@@ -51,8 +51,8 @@ from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.ups.state import resume_annotation
-from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
-from homelab_autoscaler.views.explain_pool import describe_requesters, pool_conditions, pool_deadlines, pool_outlook
+from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
+from homelab_autoscaler.views.explain.features import describe_requesters, pool_conditions, pool_deadlines, pool_outlook
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run

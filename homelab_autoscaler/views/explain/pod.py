@@ -12,7 +12,7 @@ from homelab_api.v2alpha1 import Group, Node, PowerState
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.views.base import JsonView
-from homelab_autoscaler.views.explain_pool import pool_conditions
+from homelab_autoscaler.views.explain.features import pool_conditions
 from homelab_autoscaler.views.models import Action, Line
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import condition_lines, sentence
