@@ -19,7 +19,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, plan_releases
-from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down

@@ -23,7 +23,7 @@ from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import WakeRecord, template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, min_size_request
-from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
 from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims

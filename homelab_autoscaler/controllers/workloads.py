@@ -6,7 +6,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_autoscaler.demand.cluster import VIEW_KINDS, WORKLOAD_KINDS, ClusterView
-from homelab_autoscaler.demand.pods import PodSummary, trim_pod
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.settings import Settings
 
 _MAX_TEMPLATES: Final = 8

@@ -13,8 +13,8 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.availability import AvailabilityInput
-from homelab_autoscaler.demand.pods import DaemonSetSummary, PodSummary
-from homelab_autoscaler.demand.volumes import Storage
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.pod_fit.volumes import Storage
 from homelab_autoscaler.lifecycle.snapshot_readers import (
     group_of_slot,
     node_name_of_slot,

@@ -21,8 +21,8 @@ from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import settled_at
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.fit import why_unfit
-from homelab_autoscaler.demand.rooms import current_rooms
+from homelab_autoscaler.demand.pod_fit.fit import why_unfit
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.usage import Usage, is_lasting, is_workload
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.demand.usage import NeedyPod
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection

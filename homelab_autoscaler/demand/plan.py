@@ -22,11 +22,11 @@ from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at, slot_rank
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
 from homelab_autoscaler.demand.backoff import WakeRecord, current_record, list_templates, settled_at, templates_of
-from homelab_autoscaler.demand.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.packing import Machine
-from homelab_autoscaler.demand.pods import DaemonSetSummary, PodSummary
-from homelab_autoscaler.demand.rooms import current_rooms, expected_room
+from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
+from homelab_autoscaler.demand.pod_fit.packing import Machine
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, expected_room
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.claim.availability import AvailabilityInput
     from homelab_autoscaler.claim.ranking import SlotRank
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.settings import Settings
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 
 if TYPE_CHECKING:
-    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 DEFAULT_PRIORITY_CUTOFF: Final = -10
 """The same as the default of Cluster Autoscaler's `--expendable-pods-priority-cutoff`."""

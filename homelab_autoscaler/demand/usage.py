@@ -13,10 +13,10 @@ from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.fit import why_uncertain
-from homelab_autoscaler.demand.pods import PodSummary
-from homelab_autoscaler.demand.rooms import current_rooms
-from homelab_autoscaler.demand.selectors import label_term, matches
+from homelab_autoscaler.demand.pod_fit.fit import why_uncertain
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
+from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_cut import find_power_cut
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.fit import Room
-    from homelab_autoscaler.demand.needs import Needs
-    from homelab_autoscaler.demand.selectors import Term
+    from homelab_autoscaler.demand.pod_fit.fit import Room
+    from homelab_autoscaler.demand.pod_fit.needs import Needs
+    from homelab_autoscaler.demand.pod_fit.selectors import Term
 
 _MIN_STAY: Final = timedelta(hours=1)
 """Pods are not moved to a machine whose claim expires sooner than this."""

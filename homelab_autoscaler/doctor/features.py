@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import UpsState
-from homelab_autoscaler.demand.rooms import expected_room
+from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.doctor.conditions import condition_findings
 from homelab_autoscaler.doctor.finding import DoctorCheck
 

@@ -15,10 +15,10 @@ import yaml
 from scheduling_cases import RUNTIME_CLASS, Case
 
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim, StorageClass
-from homelab_autoscaler.demand.fit import why_uncertain, why_unfit
-from homelab_autoscaler.demand.pods import PodSummary, trim_pod
-from homelab_autoscaler.demand.rooms import current_rooms
-from homelab_autoscaler.demand.volumes import Storage
+from homelab_autoscaler.demand.pod_fit.fit import why_uncertain, why_unfit
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
+from homelab_autoscaler.demand.pod_fit.volumes import Storage
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import HttpClient
 from kube_sandbox.testing.envtest import real_api_server

@@ -2,10 +2,10 @@
 
 from decimal import Decimal
 
-from homelab_autoscaler.demand.choice import PendingPod
-from homelab_autoscaler.demand.packing import Machine
-from homelab_autoscaler.demand.pods import PodSummary
-from homelab_autoscaler.demand.rooms import make_room
+from homelab_autoscaler.demand.pod_fit.choice import PendingPod
+from homelab_autoscaler.demand.pod_fit.packing import Machine
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import make_room
 
 HOSTNAME = "kubernetes.io/hostname"
 

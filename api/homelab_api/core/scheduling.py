@@ -1,6 +1,6 @@
 """Partial models of Pods and DaemonSets, with the fields that decide where a pod can run.
 
-They are too large to cache for every pod. `homelab_autoscaler.demand.pods` reads them and keeps a summary.
+They are too large to cache for every pod. `homelab_autoscaler.demand.pod_fit.pods` reads them and keeps a summary.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ from homelab_autoscaler.cli.pods import find_pod, is_pod_reference, pending_pod_
 from homelab_autoscaler.cli.program import as_invoked, program_name
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.demand.cluster import read_cluster_view
-from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader

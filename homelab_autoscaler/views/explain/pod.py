@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.text import CommandBuilder
 

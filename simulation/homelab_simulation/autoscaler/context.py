@@ -15,7 +15,7 @@ from kube_sandbox.apimachinery import objects
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_simulation.autoscaler.cluster import Cluster
     from homelab_simulation.autoscaler.options import AutoscalerOptions

@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode
-from homelab_autoscaler.demand.fit import why_unfit
-from homelab_autoscaler.demand.pods import PodSummary
-from homelab_autoscaler.demand.rooms import current_rooms
+from homelab_autoscaler.demand.pod_fit.fit import why_unfit
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.pod_fit.fit import Room
 
 
 def rooms_of(nodes: Iterable[JsonObject], pods: Iterable[JsonObject] = ()) -> list[Room]:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_simulation.autoscaler.context import AutoscalerContext, ClusterSnapshot
     from homelab_simulation.autoscaler.observe import ObserveStep
     from homelab_simulation.autoscaler.provider_client import GroupOptions

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.demand.fit import Room
+    from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_simulation.autoscaler.context import ClusterSnapshot
     from homelab_simulation.autoscaler.node_groups import GroupState
 

@@ -15,7 +15,7 @@ from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.demand.backoff import WakeRecord
-from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.runtime import ForbiddenError
 from kube_sandbox.kubelet.runtime import EXIT_CODE, RUN_SECONDS

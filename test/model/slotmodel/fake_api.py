@@ -11,7 +11,7 @@ import re
 from datetime import timedelta
 
 from homelab_api import names
-from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle import snapshot_readers
 from homelab_autoscaler.lifecycle.power_status import probes
 from homelab_autoscaler.runtime import (

@@ -20,7 +20,7 @@ from homelab_autoscaler.controllers import setup
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.slot.dry_run import _Prediction
 from homelab_autoscaler.demand.cluster import POOL_KINDS, ClusterView
-from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle import pause, snapshot_readers
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.lock import LockHeldError

@@ -8,12 +8,12 @@ from scheduling_cases import Case
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_autoscaler.demand import packing
-from homelab_autoscaler.demand.choice import choose_machines
-from homelab_autoscaler.demand.fit import why_unfit
-from homelab_autoscaler.demand.index import RoomIndex, members
-from homelab_autoscaler.demand.pods import PodSummary
-from homelab_autoscaler.demand.rooms import current_rooms
+from homelab_autoscaler.demand.pod_fit import packing
+from homelab_autoscaler.demand.pod_fit.choice import choose_machines
+from homelab_autoscaler.demand.pod_fit.fit import why_unfit
+from homelab_autoscaler.demand.pod_fit.index import RoomIndex, members
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 
 pytestmark = pytest.mark.requirement("FIT-6")
 GPU = {"example.com/gpu": "1"}

@@ -13,7 +13,7 @@ from homelab_api.partial import from_stored_json
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.demand.cluster import ClusterView
 from homelab_autoscaler.demand.idle import plan_releases
-from homelab_autoscaler.demand.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.node_protection import NodeProtection

@@ -6,10 +6,10 @@ from fit_builders import HOSTNAME, machine, pod, pod_spec
 
 from homelab_api import names
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim
-from homelab_autoscaler.demand.fit import why_uncertain, why_unfit
-from homelab_autoscaler.demand.pods import PodSummary, trim_pod
-from homelab_autoscaler.demand.rooms import current_rooms
-from homelab_autoscaler.demand.volumes import Storage
+from homelab_autoscaler.demand.pod_fit.fit import why_uncertain, why_unfit
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
+from homelab_autoscaler.demand.pod_fit.volumes import Storage
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
 
 

@@ -4,9 +4,9 @@ from fit_builders import HOSTNAME, pod, pod_spec
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.demand.fit import why_unfit
-from homelab_autoscaler.demand.pods import DaemonSetSummary
-from homelab_autoscaler.demand.rooms import expected_room
+from homelab_autoscaler.demand.pod_fit.fit import why_unfit
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
+from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 pytestmark = pytest.mark.requirement("FIT-5")

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, TypeAlias, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator, Sequence
 
-    from homelab_autoscaler.demand.fit import Room
-    from homelab_autoscaler.demand.needs import Needs, Toleration
-    from homelab_autoscaler.demand.selectors import NodeRule, Requirement
+    from homelab_autoscaler.demand.pod_fit.fit import Room
+    from homelab_autoscaler.demand.pod_fit.needs import Needs, Toleration
+    from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Requirement
 
 NodeSet: TypeAlias = int
 K = TypeVar("K", bound="Hashable")

@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import abbreviate
-from homelab_autoscaler.demand.fit import why_unfit
-from homelab_autoscaler.demand.index import RoomIndex, group_nodes, members, union
-from homelab_autoscaler.demand.packing import Item, Packer
+from homelab_autoscaler.demand.pod_fit.fit import why_unfit
+from homelab_autoscaler.demand.pod_fit.index import RoomIndex, group_nodes, members, union
+from homelab_autoscaler.demand.pod_fit.packing import Item, Packer
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from homelab_autoscaler.demand.fit import Room
-    from homelab_autoscaler.demand.index import NodeSet
-    from homelab_autoscaler.demand.needs import Needs
-    from homelab_autoscaler.demand.packing import Machine, Packing
-    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.fit import Room
+    from homelab_autoscaler.demand.pod_fit.index import NodeSet
+    from homelab_autoscaler.demand.pod_fit.needs import Needs
+    from homelab_autoscaler.demand.pod_fit.packing import Machine, Packing
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 _MAX_LISTED_MACHINES: Final = 4
 

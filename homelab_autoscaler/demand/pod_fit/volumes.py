@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import abbreviate
 from homelab_api.quantity import parse_quantity, valid_quantities
-from homelab_autoscaler.demand.needs import Needs
-from homelab_autoscaler.demand.selectors import NODE_NAME, NodeRule, Requirement, Term, node_terms
+from homelab_autoscaler.demand.pod_fit.needs import Needs
+from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME, NodeRule, Requirement, Term, node_terms
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
     from decimal import Decimal
 
     from homelab_api.core import PersistentVolume, PersistentVolumeClaim, StorageClass
-    from homelab_autoscaler.demand.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 _BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
 _SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"

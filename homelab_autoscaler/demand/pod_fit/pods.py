@@ -17,7 +17,7 @@ from homelab_api.core.pod import pvc_names
 from homelab_api.core.scheduling import DaemonSetManifest, PodManifest, SchedulingSpec, SchedulingStatus
 from homelab_api.meta import KubeObject, ObjectMeta, OwnerReference, ResourceInfo, abbreviate
 from homelab_api.partial import from_stored_json
-from homelab_autoscaler.demand.needs import Needs, read_needs
+from homelab_autoscaler.demand.pod_fit.needs import Needs, read_needs
 from homelab_autoscaler.runtime.client.decoding import trim_to_model
 
 if TYPE_CHECKING:

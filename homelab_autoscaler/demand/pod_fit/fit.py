@@ -9,15 +9,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.demand.needs import UsedPorts
-from homelab_autoscaler.demand.selectors import NODE_NAME, matches
+from homelab_autoscaler.demand.pod_fit.needs import UsedPorts
+from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME, matches
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from homelab_api.core import Taint
-    from homelab_autoscaler.demand.needs import HostPort, Needs
-    from homelab_autoscaler.demand.selectors import Term
+    from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
+    from homelab_autoscaler.demand.pod_fit.selectors import Term
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,15 +13,15 @@ from itertools import chain, combinations
 from math import comb
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.demand.fit import why_full
-from homelab_autoscaler.demand.index import Shortages, group_nodes, members, union
+from homelab_autoscaler.demand.pod_fit.fit import why_full
+from homelab_autoscaler.demand.pod_fit.index import Shortages, group_nodes, members, union
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
-    from homelab_autoscaler.demand.fit import Room
-    from homelab_autoscaler.demand.index import NodeSet, RoomIndex
-    from homelab_autoscaler.demand.needs import HostPort, Needs
+    from homelab_autoscaler.demand.pod_fit.fit import Room
+    from homelab_autoscaler.demand.pod_fit.index import NodeSet, RoomIndex
+    from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
 
 _MAX_REPACKS: Final = 4
 _MAX_SETS: Final = 5000

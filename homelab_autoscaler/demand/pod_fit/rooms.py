@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Taint
 from homelab_api.quantity import valid_quantities
-from homelab_autoscaler.demand.fit import Room, why_unfit
-from homelab_autoscaler.demand.needs import to_amount
-from homelab_autoscaler.demand.selectors import NODE_NAME
+from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
+from homelab_autoscaler.demand.pod_fit.needs import to_amount
+from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
 from homelab_autoscaler.slot.remembered_node import RememberedNode
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Group, Node
-    from homelab_autoscaler.demand.pods import DaemonSetSummary, PodSummary
-    from homelab_autoscaler.demand.selectors import Term
+    from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+    from homelab_autoscaler.demand.pod_fit.selectors import Term
 
 _CORDON: Final = Taint(key=names.TAINT_UNSCHEDULABLE, effect="NoSchedule")
 _UNKNOWN_DISK: Final = {"ephemeral-storage": "1Ei"}

@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.quantity import parse_quantity
-from homelab_autoscaler.demand.selectors import NodeRule, Term, equal_labels, label_term, node_terms
+from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Term, equal_labels, label_term, node_terms
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
