@@ -10,9 +10,9 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.controllers.api_denials import DenialReporter, DenialReportingReconciler, node_denial_key
+from homelab_autoscaler.controllers.demand.workloads import Workloads
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
-from homelab_autoscaler.controllers.workloads import Workloads
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions

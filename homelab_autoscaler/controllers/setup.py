@@ -7,24 +7,15 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers import (
-    group,
-    idle,
-    job_monitor,
-    maintenance,
-    node_memory,
-    observation,
-    power_cycle,
-    schedule,
-    shipped_schedules,
-    ups,
-    wake,
-)
+from homelab_autoscaler.controllers import group, job_monitor, maintenance, node_memory, observation, power_cycle, ups
 from homelab_autoscaler.controllers.claim import controller as claim_controller
+from homelab_autoscaler.controllers.demand import idle, wake
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
 from homelab_autoscaler.controllers.reclaim import agent as reclaim_agent
 from homelab_autoscaler.controllers.reclaim import controller as reclaim_controller
 from homelab_autoscaler.controllers.reclaim import request as reclaim_request
+from homelab_autoscaler.controllers.schedule import controller as schedule_controller
+from homelab_autoscaler.controllers.schedule import shipped as shipped_schedules
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.transforms import trim_job, trim_node
 from homelab_autoscaler.lifecycle.dry_run import enforce_dry_run
@@ -75,7 +66,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     observation.setup(manager, deps)
     group.setup(manager, deps)
     ups.setup(manager, deps)
-    schedule.setup(manager, deps)
+    schedule_controller.setup(manager, deps)
     shipped_schedules.setup(manager, deps)
     wake.setup(manager, deps)
     idle.setup(manager, deps)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from homelab_autoscaler.controllers import idle
 from homelab_autoscaler.controllers.claim import active
+from homelab_autoscaler.controllers.demand import idle
 from homelab_autoscaler.controllers.slot import maintenance, next_claim
 from homelab_autoscaler.demand import idle as idle_plan
 from homelab_autoscaler.lifecycle import guards

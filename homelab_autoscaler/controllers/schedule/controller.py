@@ -27,8 +27,8 @@ from homelab_api.fivespot.v1beta1 import (
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import schedule_denial_key
 from homelab_autoscaler.controllers.mappers import freeze_or_power_cut_changed
+from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
-from homelab_autoscaler.controllers.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
