@@ -19,7 +19,7 @@ from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation

@@ -35,7 +35,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 )
 from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller, UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
-from homelab_autoscaler.lifecycle.status import SlotStatusWriter
+from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE
 from homelab_autoscaler.slot.node_protection import NodeProtection
 

@@ -27,13 +27,14 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.lifecycle import conditions, events, power_on
+from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.ups_guards import power_cut, recovering, ups_unread
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.slot.power_on_record import PowerOnState

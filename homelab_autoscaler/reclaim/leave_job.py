@@ -17,11 +17,11 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimCondition
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.conditions import job_cannot_start
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.status.conditions import job_cannot_start
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import job_type

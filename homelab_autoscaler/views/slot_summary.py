@@ -15,8 +15,8 @@ from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeCla
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, MAINTENANCE, WAKE_ON_DEMAND, describe_requester, source_of
-from homelab_autoscaler.lifecycle.conditions import STILL_REQUESTED
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules

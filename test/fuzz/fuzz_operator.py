@@ -24,7 +24,6 @@ from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import parse_claim_provider_id
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs
-from homelab_autoscaler.lifecycle.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.lifecycle.jobs.pods import problem_from_status
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity
 from homelab_autoscaler.lifecycle.node.retention import StorageFinding
@@ -32,6 +31,7 @@ from homelab_autoscaler.lifecycle.pause import ClaimPause
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.lifecycle.power_status.wording import stable_message
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.notifications.notification import NotificationFormat
 from homelab_autoscaler.notifications.receiver import NotificationReceiver
 from homelab_autoscaler.pod_policy import PodPolicy

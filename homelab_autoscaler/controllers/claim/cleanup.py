@@ -36,7 +36,7 @@ from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import can_finalize_claim
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
 from homelab_autoscaler.slot import pending_shutdown

@@ -25,7 +25,7 @@ from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested
 from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,

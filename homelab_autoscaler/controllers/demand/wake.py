@@ -28,7 +28,7 @@ from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
 from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,

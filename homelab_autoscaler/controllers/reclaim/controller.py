@@ -26,7 +26,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition, ReclaimPhase, ReclaimSource
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import end_reclaim

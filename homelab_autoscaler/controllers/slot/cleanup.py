@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, ReclaimSource
 from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import annotation_repair, conditions, events
+from homelab_autoscaler.lifecycle import annotation_repair, events
 from homelab_autoscaler.lifecycle.jobs import tampering
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
@@ -24,7 +24,8 @@ from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, grace_cordo
 from homelab_autoscaler.lifecycle.node.retention import StorageFinding
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.slot_schedule import has_lost_schedule

@@ -23,7 +23,7 @@ from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
 from homelab_autoscaler.demand.idle import is_candidate, plan_releases
-from homelab_autoscaler.lifecycle import conditions, events, guards, power_on
+from homelab_autoscaler.lifecycle import events, guards, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.node.memory import restore_patch
@@ -33,6 +33,7 @@ from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.lifecycle.startup.takeover import find_inherited_startup
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.maintenance.plan import expiry_to_set, next_wake, plan_wakes, wake_request
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event

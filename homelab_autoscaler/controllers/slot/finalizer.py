@@ -24,7 +24,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.reclaim.request import clear_request

@@ -12,7 +12,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.maintenance.conditions import boot_failed_conditions
 from homelab_autoscaler.maintenance.plan import expiry_to_set
 from homelab_autoscaler.maintenance.record import MaintenanceRecord, current_record

@@ -18,7 +18,7 @@ from homelab_autoscaler.claim.sources import ADOPTION
 from homelab_autoscaler.controllers.slot import power_on
 from homelab_autoscaler.controllers.slot.next_claim import hand_over
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
@@ -33,6 +33,7 @@ from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.runtime import ApiError

@@ -26,7 +26,7 @@ from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.lifecycle.transition import RequeueError
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import AlreadyExistsError

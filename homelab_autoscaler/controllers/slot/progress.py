@@ -14,12 +14,13 @@ from homelab_autoscaler import phase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
-from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.fsm import end_operation
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, timeout_start, unusable_node_wait
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.startup import already_on, takeover
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd
 from homelab_autoscaler.phase import MachineState
 

@@ -11,10 +11,10 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle import power_on
-from homelab_autoscaler.lifecycle.conditions import for_claim, last_job_failure
-from homelab_autoscaler.lifecycle.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
+from homelab_autoscaler.lifecycle.status.conditions import for_claim, last_job_failure
+from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_conditions
 from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.phase import next_history_expiry

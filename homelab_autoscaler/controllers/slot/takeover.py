@@ -24,7 +24,7 @@ from homelab_autoscaler.controllers.slot.status import find_error
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.retention import StorageFinding, StorageReason
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import identify_job, job_type

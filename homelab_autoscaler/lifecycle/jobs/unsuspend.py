@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards import DEVICE_COOLDOWN, first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
@@ -29,6 +29,7 @@ from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.watch import stop_job_if_obsolete
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import Action

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle import conditions, events, power_on
+from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
@@ -37,6 +37,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import claim_drain_timeout, current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import Action

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry, stuck_timeout
-from homelab_autoscaler.lifecycle import conditions
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
+from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.job_identity import identify_job
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 

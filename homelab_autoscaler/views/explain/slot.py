@@ -31,7 +31,6 @@ from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, sourc
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
 from homelab_autoscaler.demand.idle import is_released_when_idle
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import kept_on, powered_on_by_owner, protected_node
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
@@ -43,6 +42,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     effective_drain_spec,
     shed_drain_timeout,
 )
+from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules

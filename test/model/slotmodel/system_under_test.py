@@ -29,7 +29,7 @@ from homelab_autoscaler.lifecycle.node.identity import recorded_identity, report
 from homelab_autoscaler.lifecycle.node.retention import NodeRetention
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-from homelab_autoscaler.lifecycle.status import SlotStatusWriter
+from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.reclaim import auto_return
 from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.runtime import ApiError, Request

@@ -388,5 +388,5 @@ def test_scan_detects_condition_reads(code, seen):
 
 def test_only_the_status_writer_computes_the_display_status(find):
     found = find(lambda tree: (node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)))
-    (importer,) = found["homelab_autoscaler.lifecycle.display_status"]
-    assert importer.endswith("lifecycle/status.py")
+    (importer,) = found["homelab_autoscaler.lifecycle.status.display_status"]
+    assert importer.endswith("lifecycle/status/writer.py")

@@ -7,8 +7,8 @@ import pytest
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, shutdown_sequence
-from homelab_autoscaler.lifecycle.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownPhase, ShutdownRecord
+from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 
 GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "null", "a\x1b[31m"]
 

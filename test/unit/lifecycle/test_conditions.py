@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 from harness.builders import NOW
 
-from homelab_autoscaler.lifecycle import conditions
+from homelab_autoscaler.lifecycle.status import conditions
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,6 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.lifecycle.conditions import last_job_failure
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
@@ -21,6 +20,7 @@ from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
+from homelab_autoscaler.lifecycle.status.conditions import last_job_failure
 from homelab_autoscaler.phase import (
     MachineState,
     Operation,
