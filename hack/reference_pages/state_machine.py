@@ -5,7 +5,8 @@ from __future__ import annotations
 import inspect
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.lifecycle import fsm, guards
+from homelab_autoscaler.lifecycle import fsm
+from homelab_autoscaler.lifecycle.guards import lists
 from reference_pages import DOCS, GENERATED_NOTE
 
 if TYPE_CHECKING:
@@ -20,8 +21,8 @@ def state_machine_page() -> str:
     sections = {
         "diagram": _state_diagram(),
         "transitions": _transitions_table(),
-        "startup-guards": _guards_table(guards.STARTUP_GUARDS),
-        "shutdown-guards": _guards_table(guards.SHUTDOWN_GUARDS),
+        "startup-guards": _guards_table(lists.STARTUP_GUARDS),
+        "shutdown-guards": _guards_table(lists.SHUTDOWN_GUARDS),
     }
     page = STATE_MACHINE_PAGE.read_text(encoding="utf-8")
     for name, text in sections.items():
@@ -56,6 +57,6 @@ def _function_names(functions: Iterable[Callable[..., object]]) -> str:
     return ", ".join(f"`{function.__name__}`" for function in functions) or "none"
 
 
-def _guards_table(guard_list: Iterable[guards.Guard]) -> str:
+def _guards_table(guard_list: Iterable[lists.Guard]) -> str:
     rows = (f"| `{guard.__name__}` | {(inspect.getdoc(guard) or '').splitlines()[0]} |" for guard in guard_list)
     return "\n".join(["| Guard | Purpose |", "|---|---|", *rows])

@@ -28,11 +28,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.lifecycle.shutdown.node_deletion import NodeDeleter
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
-from homelab_autoscaler.lifecycle.snapshot_readers import (
-    INDEX_NODE_NAME,
-    CachedSnapshotReader,
-    UncachedSnapshotReader,
-)
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, CachedSnapshotReader, UncachedSnapshotReader
 from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller, UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter

@@ -65,7 +65,7 @@ class Transition:
 
 
 def guards_allow(ctx: TransitionContext) -> bool:
-    """Return whether every guard of the operation passes. Reading `ctx.blocked` evaluates the list in `guards.py`."""
+    """Return whether every guard of the operation passes. Reading `ctx.blocked` evaluates the guards."""
     return ctx.blocked is None
 
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.lifecycle.guard_types import OperatorState
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 

@@ -13,7 +13,7 @@ from homelab_autoscaler.slot.shed_record import ShedRecord
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.lifecycle.guard_types import OperatorState
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 

@@ -2,32 +2,20 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase, UpsState
-from homelab_autoscaler.lifecycle import guards
-from homelab_autoscaler.lifecycle.guard_types import GuardInput
+from homelab_autoscaler.lifecycle.guards import lists
+from homelab_autoscaler.lifecycle.guards.base import GuardInput
 from homelab_autoscaler.lifecycle.shed_claims import record_for, valid_record
 from homelab_autoscaler.phase import Operation
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.lifecycle.guard_types import OperatorState
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.shed_record import ShedRecord
-
-_KEEP_CLAIM_GUARDS: Final = (
-    guards.reclaimed,
-    guards.invalid_slot,
-    guards.previous_controller,
-    guards.frozen,
-    guards.powered_on_by_owner,
-    guards.wrong_machine,
-    guards.shared_device,
-    guards.protected_node,
-)
-"""A machine that one of these guards keeps on also keeps its claim."""
 
 
 def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> NodeClaim | None:
@@ -41,7 +29,7 @@ def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: Operator
     if cut.state is UpsState.RECOVERING and not _may_have_lost_power(snapshot):
         return None
     inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, operator, claim.uid)
-    return None if any(guard(inputs) for guard in _KEEP_CLAIM_GUARDS) else claim
+    return None if any(guard(inputs) for guard in lists.KEEP_CLAIM_WHEN_SHED) else claim
 
 
 def _may_have_lost_power(snapshot: SlotSnapshot) -> bool:

@@ -14,14 +14,7 @@ import structlog
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import (
-    ClaimCondition,
-    ClaimPhase,
-    Node,
-    NodeClaim,
-    Reason,
-    SlotCondition,
-)
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
@@ -38,7 +31,7 @@ from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.pause import ClaimPause, found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch

@@ -31,14 +31,7 @@ from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
-from homelab_autoscaler.runtime import (
-    DEDUPE_BY_REASON,
-    ControllerBuilder,
-    Manager,
-    MergePatch,
-    NotFoundError,
-    Result,
-)
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, MergePatch, NotFoundError, Result
 from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, is_already_handled, read_reclaim_request
 
 if TYPE_CHECKING:

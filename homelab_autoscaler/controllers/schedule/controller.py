@@ -48,11 +48,7 @@ from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REA
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
 from homelab_autoscaler.schedule.grace import drain_timeout
-from homelab_autoscaler.schedule.resolver import (
-    RETRIED_REASONS,
-    ScheduleProviderResolver,
-    spot_schedule_status,
-)
+from homelab_autoscaler.schedule.resolver import RETRIED_REASONS, ScheduleProviderResolver, spot_schedule_status
 from homelab_autoscaler.schedule.slot_schedule import schedules_for_slot
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.status import build_schedule_status

@@ -23,11 +23,20 @@ from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
 from homelab_autoscaler.demand.idle import is_candidate, plan_releases
-from homelab_autoscaler.lifecycle import events, guards, power_on
-from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle.guards import lists
+from homelab_autoscaler.lifecycle.guards.base import (
+    ADOPTING,
+    KEPT_ON,
+    NOT_REQUESTED,
+    POWERED_ON_BY_OWNER,
+    Blocked,
+    Effect,
+    GuardInput,
+)
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.node.memory import restore_patch
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_wait
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
@@ -57,9 +66,9 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=KubeObject)
 
 _INSTEAD_OF_SHUTDOWN: Final = {
-    guards.ADOPTING: "adopt the running machine {name} into pool {pool} (adoptRunningMachines)",
-    guards.POWERED_ON_BY_OWNER: "drain node {node} and leave machine {name} on, because its owner powered it on",
-    guards.KEPT_ON: "keep machine {name} on for manualPowerOn.keepFor, because it was powered on manually",
+    ADOPTING: "adopt the running machine {name} into pool {pool} (adoptRunningMachines)",
+    POWERED_ON_BY_OWNER: "drain node {node} and leave machine {name} on, because its owner powered it on",
+    KEPT_ON: "keep machine {name} on for manualPowerOn.keepFor, because it was powered on manually",
     conditions.STILL_REQUESTED: "keep machine {name} on: {message}",
 }
 """By the reason of a guard's block, what a real run does instead of the shutdown."""
@@ -293,14 +302,14 @@ class _Prediction:
         deps, snapshot, claim = self._deps, self._snapshot, self._snapshot.owning_claim
         name, claim_uid = snapshot.slot.name, claim.uid if claim else ""
         inputs = GuardInput(operation, snapshot, deps.settings, RunningOperatorState(deps), claim_uid, job)
-        for blocked in guards.all_blockers(inputs):
-            if blocked.reason == guards.NOT_REQUESTED:
+        for blocked in lists.all_blockers(inputs):
+            if blocked.reason == NOT_REQUESTED:
                 continue  # The decision table has been evaluated above.
             self._recheck(blocked.until)
             if (template := _alternative(operation, blocked)) is not None:
                 values = {"name": name, "node": snapshot.node_name, "pool": snapshot.slot.group}
                 self._actions.append(template.format(message=blocked.message, **values))
-                if blocked.reason == guards.POWERED_ON_BY_OWNER and deps.schedules.is_claim_due(snapshot.slot):
+                if blocked.reason == POWERED_ON_BY_OWNER and deps.schedules.is_claim_due(snapshot.slot):
                     self._note_delay("its schedule requests it, but cannot claim it yet", None)
                 return
             self._note_delay(blocked.message, blocked.until)

@@ -21,9 +21,9 @@ from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.slot import cleanup, conditions
 from homelab_autoscaler.controllers.slot.result import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.phase.energy import power_unknown_since

@@ -18,7 +18,7 @@ from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import handover
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.ups.shedding import wanted_record

@@ -21,8 +21,7 @@ from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResul
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
-from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
-from homelab_autoscaler.lifecycle.guards import ADOPTING, KEPT_ON, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.guards.base import ADOPTING, KEPT_ON, POWERED_ON_BY_OWNER, Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs import watch
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock

@@ -21,7 +21,7 @@ from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import MANUAL_POWER_ON
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import events, power_on
-from homelab_autoscaler.lifecycle.guards import KEPT_ON, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.guards.base import KEPT_ON, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown

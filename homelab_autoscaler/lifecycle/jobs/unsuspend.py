@@ -22,13 +22,13 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.guards import DEVICE_COOLDOWN, first_blocker
+from homelab_autoscaler.lifecycle.guards.base import DEVICE_COOLDOWN, Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.lists import first_blocker
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.watch import stop_job_if_obsolete
 from homelab_autoscaler.lifecycle.lock import LockKind
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation

@@ -17,12 +17,12 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guard_types import GuardInput
-from homelab_autoscaler.lifecycle.guards import first_blocker
+from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.lists import first_blocker
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockHeldError
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot import pending_shutdown

@@ -24,13 +24,13 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait

@@ -16,7 +16,7 @@ import structlog
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch

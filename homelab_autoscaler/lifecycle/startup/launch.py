@@ -18,7 +18,7 @@ from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerSta
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.manual_request import is_open_ended
 from homelab_autoscaler.lifecycle import events, power_on
-from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import DisplayStatus, PowerState, SlotCondition
-from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards import first_blocker
+from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards.lists import first_blocker
 from homelab_autoscaler.phase import (
     ClaimKind,
     Operation,

@@ -1,6 +1,6 @@
 """Explains why a machine is on or off, what happens next, and what the user can do.
 
-The `explain` command and the web UI show the result. `explain_details` adds the internals.
+The `explain` command and the web UI show the result. `details` adds the internals.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, sourc
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
 from homelab_autoscaler.demand.idle import is_released_when_idle
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards import kept_on, powered_on_by_owner, protected_node
+from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards.shutdown import kept_on, powered_on_by_owner, protected_node
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.power_status import wording

@@ -5,8 +5,11 @@ from virtual.combinations.run import run_seed
 
 from homelab_autoscaler.controllers.slot import next_claim
 from homelab_autoscaler.demand import usage
-from homelab_autoscaler.lifecycle import guards
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.guards import common as common_guards
+from homelab_autoscaler.lifecycle.guards import lists
+from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
+from homelab_autoscaler.lifecycle.guards import startup as startup_guards
+from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.maintenance import plan
 
@@ -35,16 +38,16 @@ def test_same_seed_gives_same_timeline():
 
 
 def replace_shutdown_guard(monkeypatch, guard, replacement):
-    assert guard in guards.SHUTDOWN_GUARDS
-    mutated = tuple(replacement if entry is guard else entry for entry in guards.SHUTDOWN_GUARDS)
-    monkeypatch.setattr(guards, "SHUTDOWN_GUARDS", mutated)
+    assert guard in lists.SHUTDOWN_GUARDS
+    mutated = tuple(replacement if entry is guard else entry for entry in lists.SHUTDOWN_GUARDS)
+    monkeypatch.setattr(lists, "SHUTDOWN_GUARDS", mutated)
 
 
 def ignore_owner_when_claim_ends(monkeypatch):
     def guard(inputs):
-        return None if inputs.snapshot.owning_claim else guards.powered_on_by_owner(inputs)
+        return None if inputs.snapshot.owning_claim else shutdown_guards.powered_on_by_owner(inputs)
 
-    replace_shutdown_guard(monkeypatch, guards.powered_on_by_owner, guard)
+    replace_shutdown_guard(monkeypatch, shutdown_guards.powered_on_by_owner, guard)
 
 
 def never_hand_over_to_schedule(monkeypatch):
@@ -54,10 +57,10 @@ def never_hand_over_to_schedule(monkeypatch):
 
 def skip_adoption_in_freeze(monkeypatch):
     def guard(inputs):
-        blocked = guards.frozen(inputs)
-        return blocked and (guards.powered_on_by_owner(inputs) or blocked)
+        blocked = common_guards.frozen(inputs)
+        return blocked and (shutdown_guards.powered_on_by_owner(inputs) or blocked)
 
-    replace_shutdown_guard(monkeypatch, guards.frozen, guard)
+    replace_shutdown_guard(monkeypatch, common_guards.frozen, guard)
 
 
 @pytest.mark.exhaustive
@@ -82,9 +85,9 @@ def test_random_scenarios_detect_removed_safeguard(monkeypatch, mutate, guarante
 
 OPT_IN_MUTATIONS = {
     "S15": (
-        guards,
+        lists,
         "STARTUP_GUARDS",
-        tuple(guard for guard in guards.STARTUP_GUARDS if guard is not guards.power_cut),
+        tuple(guard for guard in lists.STARTUP_GUARDS if guard is not startup_guards.power_cut),
         (3,),
     ),
     "U3": (next_claim, "wanted_record", lambda *_: None, (3, 0)),

@@ -24,8 +24,11 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
-from homelab_autoscaler.lifecycle import guards
-from homelab_autoscaler.lifecycle.guard_types import Blocked
+from homelab_autoscaler.lifecycle.guards import common as common_guards
+from homelab_autoscaler.lifecycle.guards import lists
+from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
+from homelab_autoscaler.lifecycle.guards import startup as startup_guards
+from homelab_autoscaler.lifecycle.guards.base import Blocked
 from homelab_autoscaler.power.request import UNREACHABLE_CODE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -484,44 +487,44 @@ def check_recovering(cluster, operation):
 
 
 SCENARIOS = {
-    guards.ups_unread: check_ups_unread,
-    guards.power_cut: check_power_cut,
-    guards.recovering: check_recovering,
-    guards.reclaimed: check_reclaimed,
-    guards.invalid_slot: check_invalid_slot,
-    guards.shared_device: check_shared_device,
-    guards.no_longer_requested: check_no_longer_requested,
-    guards.previous_controller: check_previous_controller,
-    guards.frozen: check_frozen,
-    guards.api_denied: check_api_denied,
-    guards.locked: check_locked,
-    guards.device_cooling_down: check_device_cooling_down,
-    guards.already_running: check_already_running,
-    guards.claim_expired: check_claim_expired,
-    guards.claim_not_admitted: check_claim_not_admitted,
-    guards.schedule_closed: check_schedule_closed,
-    guards.node_renamed: check_node_renamed,
-    guards.startup_throttled: check_startup_throttled,
-    guards.still_requested: check_still_requested,
-    guards.adoptable: check_adoptable,
-    guards.never_used: check_never_used,
-    guards.powered_on_by_owner: check_powered_on_by_owner,
-    guards.kept_on: check_kept_on,
-    guards.never_powers_on: check_never_powers_on,
-    guards.claim_failed_while_running: check_claim_failed_while_running,
-    guards.mass_failure: check_mass_failure,
-    guards.return_grace: check_return_grace,
-    guards.never_booted: check_never_booted,
-    guards.wrong_machine: check_wrong_machine,
-    guards.protected_node: check_protected_node,
-    guards.flapping: check_flapping,
-    guards.attempts_exhausted: check_attempts_exhausted,
+    common_guards.ups_unread: check_ups_unread,
+    startup_guards.power_cut: check_power_cut,
+    shutdown_guards.recovering: check_recovering,
+    common_guards.reclaimed: check_reclaimed,
+    common_guards.invalid_slot: check_invalid_slot,
+    common_guards.shared_device: check_shared_device,
+    common_guards.no_longer_requested: check_no_longer_requested,
+    common_guards.previous_controller: check_previous_controller,
+    common_guards.frozen: check_frozen,
+    common_guards.api_denied: check_api_denied,
+    common_guards.locked: check_locked,
+    common_guards.device_cooling_down: check_device_cooling_down,
+    startup_guards.already_running: check_already_running,
+    startup_guards.claim_expired: check_claim_expired,
+    startup_guards.claim_not_admitted: check_claim_not_admitted,
+    startup_guards.schedule_closed: check_schedule_closed,
+    startup_guards.node_renamed: check_node_renamed,
+    startup_guards.startup_throttled: check_startup_throttled,
+    shutdown_guards.still_requested: check_still_requested,
+    shutdown_guards.adoptable: check_adoptable,
+    shutdown_guards.never_used: check_never_used,
+    shutdown_guards.powered_on_by_owner: check_powered_on_by_owner,
+    shutdown_guards.kept_on: check_kept_on,
+    startup_guards.never_powers_on: check_never_powers_on,
+    shutdown_guards.claim_failed_while_running: check_claim_failed_while_running,
+    shutdown_guards.mass_failure: check_mass_failure,
+    shutdown_guards.return_grace: check_return_grace,
+    shutdown_guards.never_booted: check_never_booted,
+    shutdown_guards.wrong_machine: check_wrong_machine,
+    shutdown_guards.protected_node: check_protected_node,
+    shutdown_guards.flapping: check_flapping,
+    shutdown_guards.attempts_exhausted: check_attempts_exhausted,
 }
 
 OPERATIONS_AND_GUARDS = [
     pytest.param(operation, guard, id=f"{operation}-{guard.__name__}")
     for operation, name in GUARD_LISTS.items()
-    for guard in getattr(guards, name)
+    for guard in getattr(lists, name)
 ]
 
 
@@ -533,7 +536,7 @@ def run_scenario(scenario, operation):
 
 @pytest.mark.requirement("CHANGE-16")
 def test_every_guard_has_scenario():
-    assert set(SCENARIOS) == {*guards.STARTUP_GUARDS, *guards.SHUTDOWN_GUARDS}
+    assert set(SCENARIOS) == {*lists.STARTUP_GUARDS, *lists.SHUTDOWN_GUARDS}
 
 
 @pytest.mark.requirement("CHANGE-16")
@@ -548,7 +551,7 @@ def test_scenario_passes_with_all_guards(operation, guard):
 def test_scenario_fails_without_its_guard(operation, guard, monkeypatch):
     scenario = SCENARIOS[guard]
     name = GUARD_LISTS[operation]
-    monkeypatch.setattr(guards, name, tuple(other for other in getattr(guards, name) if other is not guard))
+    monkeypatch.setattr(lists, name, tuple(other for other in getattr(lists, name) if other is not guard))
     with pytest.raises(AssertionError):
         run_scenario(scenario, operation)
 
@@ -567,7 +570,7 @@ def set_on_battery(cluster, value="true"):
 def operation(request, monkeypatch):
     """Add the guard `on_battery` to the startup or the shutdown guards, and return which of the two."""
     name = GUARD_LISTS[request.param]
-    monkeypatch.setattr(guards, name, (*getattr(guards, name), on_battery))
+    monkeypatch.setattr(lists, name, (*getattr(lists, name), on_battery))
     return request.param
 
 

@@ -19,7 +19,10 @@ from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot import cleanup as slot_cleanup
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.slot import dry_run, operations, pending_shutdown
-from homelab_autoscaler.lifecycle import annotation_repair, fsm, guards, monitor, pause, snapshot
+from homelab_autoscaler.lifecycle import annotation_repair, fsm, monitor, pause, snapshot
+from homelab_autoscaler.lifecycle.guards import common as common_guards
+from homelab_autoscaler.lifecycle.guards import lists
+from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
 from homelab_autoscaler.lifecycle.jobs import client as jobs
 from homelab_autoscaler.lifecycle.jobs import unsuspend, watch
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
@@ -150,19 +153,19 @@ def _ignore_reclaim_in_decisions(patch):
     """Ignore a reclaim in the decision table and in the guards."""
     _override_input(reclaimed=False)(patch)
     for name in ("STARTUP_GUARDS", "SHUTDOWN_GUARDS"):
-        remove_from(guards, name, guards.reclaimed)(patch)
+        remove_from(lists, name, common_guards.reclaimed)(patch)
 
 
 def _forget_that_machine_was_running(patch):
     """Let the claim time out, and remove the guard that keeps the machine on after that."""
     patch.setattr(pause, "_may_have_been_powered_on", lambda *_: True)
-    remove_from(guards, "SHUTDOWN_GUARDS", guards.claim_failed_while_running)(patch)
+    remove_from(lists, "SHUTDOWN_GUARDS", shutdown_guards.claim_failed_while_running)(patch)
 
 
 def _ignore_claim_uid_in_uncached_check(patch):
     def first_blocker(inputs):
         claim = inputs.snapshot.owning_claim
-        return guards.first_blocker(replace(inputs, claim_uid=claim.uid if claim else ""))
+        return lists.first_blocker(replace(inputs, claim_uid=claim.uid if claim else ""))
 
     patch.setattr(unsuspend, "first_blocker", first_blocker)
 
@@ -346,7 +349,7 @@ MUTATIONS = {
         expected_violation="PodDisruptionBudget",
     ),
     "a machine that is requested again is handed over": Mutation(
-        remove_from(guards, "SHUTDOWN_GUARDS", guards.still_requested),
+        remove_from(lists, "SHUTDOWN_GUARDS", shutdown_guards.still_requested),
         SCHEDULED,
         intents=2,
         faults=0,

@@ -6,9 +6,10 @@ from homelab_autoscaler.controllers.claim import active
 from homelab_autoscaler.controllers.demand import idle
 from homelab_autoscaler.controllers.slot import maintenance, next_claim
 from homelab_autoscaler.demand import idle as idle_plan
-from homelab_autoscaler.lifecycle import guards
+from homelab_autoscaler.lifecycle.guards import lists
+from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
+from homelab_autoscaler.lifecycle.guards import startup as startup_guards
 from homelab_autoscaler.maintenance import plan
-from homelab_autoscaler.ups import shedding
 from slotmodel.mutations import Mutation, override, remove_from
 
 # The names of initial states. They are lookup keys for `scenarios.start` and must match scenarios.py exactly.
@@ -22,14 +23,14 @@ OVERDUE = "an overdue machine with a UPS"
 
 OPT_IN_MUTATIONS = {
     "no machine is started on battery": Mutation(
-        remove_from(guards, "STARTUP_GUARDS", guards.power_cut),
+        remove_from(lists, "STARTUP_GUARDS", startup_guards.power_cut),
         OFF_WITH_UPS,
         intents=1,
         faults=0,
         expected_violation="during a power cut",
     ),
     "no machine is powered off once mains power is back": Mutation(
-        remove_from(guards, "SHUTDOWN_GUARDS", guards.recovering),
+        remove_from(lists, "SHUTDOWN_GUARDS", shutdown_guards.recovering),
         SCHEDULED_LOW_BATTERY,
         intents=1,
         faults=0,
@@ -43,7 +44,7 @@ OPT_IN_MUTATIONS = {
         expected_violation="although the pool is shed",
     ),
     "a machine that its owner powered on is not shed": Mutation(
-        remove_from(shedding, "_KEEP_CLAIM_GUARDS", guards.powered_on_by_owner),
+        remove_from(lists, "KEEP_CLAIM_WHEN_SHED", shutdown_guards.powered_on_by_owner),
         OWNER_WITH_UPS,
         intents=1,
         faults=0,

@@ -1,11 +1,11 @@
-"""What a guard reads and returns. The guards themselves are in `guards`."""
+"""What a guard reads and returns."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
@@ -25,6 +25,14 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict
     from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+
+# Reasons that other modules react to.
+ADOPTING: Final = "Adopting"
+DEVICE_COOLDOWN: Final = "DeviceCooldown"
+KEPT_ON: Final = "PoweredOnManually"
+NOT_REQUESTED: Final = "NotRequested"
+POWER_CUT: Final = "PowerCut"
+POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"
 
 
 class Effect(Enum):
@@ -125,7 +133,7 @@ class OperatorState:
         return None
 
     def request_startup(self, _snapshot: SlotSnapshot, _job: Job | None, /) -> ThrottleWait | None:
-        """Ask the boot throttle for a turn, which may queue the startup. Return why it has to wait, or None."""
+        """Return why the boot throttle delays the startup, or None. This may queue the startup."""
         return None
 
     def cooldown_until(self, _job: Job, _now: datetime, /) -> datetime | None:

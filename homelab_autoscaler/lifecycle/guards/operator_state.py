@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.guard_types import OperatorState
+from homelab_autoscaler.lifecycle.guards.base import OperatorState
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import Operation

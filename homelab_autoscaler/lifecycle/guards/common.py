@@ -1,0 +1,108 @@
+"""The guards of both startups and shutdowns. `lists` sets their order."""
+
+from __future__ import annotations
+
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.guards.base import DEVICE_COOLDOWN, NOT_REQUESTED, Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.phase import Operation, next_event
+from homelab_autoscaler.slot.takeover import TAKEOVER
+
+
+def reclaimed(inputs: GuardInput) -> Blocked | None:
+    """No power command may reach a machine that its owner has reclaimed."""
+    if not inputs.snapshot.is_reclaimed:
+        return None
+    return Blocked.without_condition("Reclaimed", "the machine is reclaimed by its owner", Effect.CANCEL)
+
+
+def invalid_slot(inputs: GuardInput) -> Blocked | None:
+    """Do nothing if a spec cannot be parsed, the slot names two pools, or the slot may not use its Node."""
+    snapshot = inputs.snapshot
+    name_violation = inputs.operator.protection.name_violation(snapshot.node_name)
+    message = snapshot.unsupported_spec or snapshot.slot.group_conflict or snapshot.namespace_conflict or name_violation
+    return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL) if message else None
+
+
+def previous_controller(inputs: GuardInput) -> Blocked | None:
+    """Do nothing while the controller of homecluster-dev/homelab-autoscaler is running."""
+    message = inputs.operator.other_controller(inputs.snapshot.now)
+    return Blocked(TAKEOVER, message, inputs.after(inputs.settings.retry_interval), Effect.PAUSE) if message else None
+
+
+def no_longer_requested(inputs: GuardInput) -> Blocked | None:
+    """The decision table must still request this operation for the same claim."""
+    snapshot = inputs.snapshot
+    claim = snapshot.owning_claim
+    job = inputs.job
+    # The decision table must ignore the operation's own Job, or it would see the operation as already under way.
+    job_uid = job.uid if job else ""
+    if (claim.uid if claim else "") != inputs.claim_uid:
+        message = "the slot's claim has changed"
+    elif (
+        inputs.operation is Operation.START_NODE and job and job.suspended and claim and claim.status.power_requested_at
+    ):
+        message = "a power-on command was already sent for this claim"
+    elif inputs.operation is Operation.START_NODE and snapshot.slot.deleting:
+        message = "the slot is being deleted"
+    elif next_event(snapshot.decision_input(ignore_job_uid=job_uid)) is not inputs.operation:
+        message = "the operation is no longer needed"
+    else:
+        return None
+    return Blocked.without_condition(NOT_REQUESTED, message, Effect.CANCEL)
+
+
+def frozen(inputs: GuardInput) -> Blocked | None:
+    """A freeze stops all power actions in a pool. Dry run is a freeze of every pool."""
+    freeze = inputs.snapshot.freeze
+    return Blocked.from_condition(conditions.frozen(freeze), freeze.until, Effect.PAUSE) if freeze else None
+
+
+def ups_unread(inputs: GuardInput) -> Blocked | None:
+    """Wait for the operator's first attempt to read the UPS. The stored state may be from before a power cut."""
+    group = inputs.snapshot.group
+    if group is None or group.spec.ups is None or inputs.operator.has_checked_ups(group):
+        return None
+    until = inputs.after(inputs.settings.requeue_delay)
+    return Blocked.without_condition("UpsUnread", "the operator has not read the UPS yet", Effect.PAUSE, until)
+
+
+def shared_device(inputs: GuardInput) -> Blocked | None:
+    """Send no command to a power device that could switch another slot's running or reclaimed machine."""
+    conflict = inputs.operator.contested_device(inputs.snapshot.slot, inputs.operation)
+    if conflict is None:
+        return None
+    return Blocked(
+        events.DEVICE_SHARED,
+        f"{conflict.path}: {conflict.problem}, so a power command could reach the wrong machine. {conflict.fix}",
+        inputs.after(inputs.settings.retry_interval),
+        Effect.CANCEL,
+        SlotCondition.NEEDS_HUMAN,
+        warning=events.DEVICE_SHARED,
+    )
+
+
+def api_denied(inputs: GuardInput) -> Blocked | None:
+    """Back off before creating another Job after the API server denied one, or its pod."""
+    until = inputs.operator.denied_until(inputs.snapshot) if inputs.job is None else None
+    if until is None:
+        return None
+    return Blocked.without_condition("Denied", "the API server denied the previous Job", Effect.DELAY, until)
+
+
+def locked(inputs: GuardInput) -> Blocked | None:
+    """Wait for a lock that another process or tool holds."""
+    error = inputs.operator.lock_conflict(inputs.snapshot.slot)
+    return Blocked.from_condition(conditions.locked(error), error.until, Effect.PAUSE) if error else None
+
+
+def device_cooling_down(inputs: GuardInput) -> Blocked | None:
+    """Leave a pause between two Jobs that use the same power device."""
+    job = inputs.job
+    until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
+    if until is None:
+        return None
+    return Blocked.without_condition(
+        DEVICE_COOLDOWN, "pausing briefly after the previous Job on the same power device", Effect.PAUSE, until
+    )

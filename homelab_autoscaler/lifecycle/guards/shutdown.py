@@ -1,0 +1,222 @@
+"""The guards that apply only to shutdowns. `lists` sets their order."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api.meta import format_duration, format_time
+from homelab_api.v2alpha1 import SlotCondition, UpsState
+from homelab_autoscaler.claim.transitions import demands_power_off
+from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle.guards.base import (
+    ADOPTING,
+    KEPT_ON,
+    POWER_CUT,
+    POWERED_ON_BY_OWNER,
+    Blocked,
+    Effect,
+    GuardInput,
+)
+from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
+from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import has_emergency_measure, is_force_requested
+from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
+from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.takeover import is_inherited_node
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+
+def still_requested(inputs: GuardInput) -> Blocked | None:
+    """A machine that another source requests is handed over to a new claim instead of being shut down."""
+    request = find_successor_request(inputs.snapshot, inputs.operator)
+    if request is None:
+        return None
+    due_at = successor_due_at(inputs.snapshot, inputs.settings)
+    waiting = conditions.still_requested(describe_successor(inputs.snapshot, request, due_at))
+    return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
+
+
+def kept_on(inputs: GuardInput) -> Blocked | None:
+    """A machine without an owner that was powered on manually stays on for its pool's `manualPowerOn.keepFor`."""
+    until = power_on.kept_on_until(inputs.snapshot, inputs.power_on_record)
+    if until is None:
+        return None
+    message = f"the machine was powered on manually, so it stays on until {format_time(until)} (manualPowerOn.keepFor)"
+    return Blocked(KEPT_ON, message, until)
+
+
+def adoptable(inputs: GuardInput) -> Blocked | None:
+    """A running machine whose slot was never used is claimed if its pool adopts machines or it is taken over."""
+    snapshot, slot = inputs.snapshot, inputs.snapshot.slot
+    if (
+        not _is_new_slot(snapshot)
+        or protected_node(inputs)
+        or inputs.operator.schedule_objection(snapshot, None)  # The schedule would release the claim at once.
+        or snapshot.group is None
+    ):
+        return None
+    if snapshot.group.spec.adopt_running_machines:
+        return Blocked.without_condition(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
+    if is_inherited_node(snapshot.node, slot):
+        return Blocked.without_condition(ADOPTING, "the previous operator has powered the machine on", Effect.DELAY)
+    return None
+
+
+def never_used(inputs: GuardInput) -> Blocked | None:
+    """Give users time to react before the first shutdown of a machine that was never claimed."""
+    snapshot = inputs.snapshot
+    if not _is_new_slot(snapshot) or inputs.job is not None or snapshot.group is None:
+        return None
+    record = inputs.power_on_record
+    if record.state is PowerOnState.BY_OWNER and record.since is not None:
+        return None  # The owner has just powered the machine on, so it must not accept pods in the meantime.
+    # The wait starts again when the operator restarts or the slot or its Group is created.
+    creation_times = (obj.metadata.creation_timestamp for obj in (snapshot.slot, snapshot.group))
+    wait_start = max((at for at in (inputs.operator.started_at, *creation_times) if at), default=None)
+    until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
+    if snapshot.now >= until:
+        return None
+    return Blocked.from_condition(conditions.never_used(snapshot.slot.name, until), until)
+
+
+def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
+    """A machine with an owner stays on unless the operator powered it on. It is drained and reclaimed instead."""
+    if inputs.power_on_record.state is not PowerOnState.BY_OWNER:
+        return None
+    # A Node that must not be drained for a shutdown must not be drained for its owner either.
+    message = "the machine's owner powered it on, so it stays on and is reclaimed after the drain"
+    until = inputs.after(inputs.settings.retry_interval)
+    return wrong_machine(inputs) or protected_node(inputs) or Blocked(POWERED_ON_BY_OWNER, message, until)
+
+
+def recovering(inputs: GuardInput) -> Blocked | None:
+    """Once mains power is back, a machine that is on or may be booting waits for its pool to resume and claim it."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    if snapshot.power_cut is None or snapshot.power_cut.state is not UpsState.RECOVERING or snapshot.slot.deleting:
+        return None
+    if (claim and demands_power_off(claim)) or has_emergency_measure(snapshot) or is_force_requested(snapshot):
+        return None
+    message = "mains power is back, so the machine is not powered off before its pool resumes"
+    return Blocked(POWER_CUT, message, effect=Effect.CANCEL)
+
+
+def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:
+    """A claim that fails to become ready never powers off a machine that the operator did not power on."""
+    claim_name = power_on.failed_claim_name(inputs.snapshot, inputs.power_on_record)
+    if not claim_name:
+        return None
+    name = inputs.snapshot.slot.name
+    message = (
+        f"claim {claim_name} failed, but machine {name} stays on because the operator did not power it on. Fix the "
+        f"cause, then run `homelab-autoscaler claim {name}`. To power it off, run `homelab-autoscaler unclaim {name}` "
+        "after that"
+    )
+    return Blocked("LeftRunning", message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
+
+
+def mass_failure(inputs: GuardInput) -> Blocked | None:
+    """Delay automatic shutdowns while much of the pool is unreachable. Deleting an active claim bypasses the delay."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    if claim is not None and claim.active:
+        return None
+    failure = detect_mass_failure(inputs.operator.pool_claims(snapshot.slot), inputs.settings)
+    # Position 0 means that the shutdown waits only for the common delay, and not for other delayed operations.
+    until = delayed_until(failure, position=0, now=snapshot.now, settings=inputs.settings)
+    return Blocked.from_condition(conditions.mass_failure_suspected(until), until) if until else None
+
+
+def return_grace(inputs: GuardInput) -> Blocked | None:
+    """Keep a machine on for a while after its owner returned it. They may still be sitting at it."""
+    until = inputs.snapshot.return_grace_until
+    return Blocked.from_condition(conditions.return_grace(until), until) if until else None
+
+
+def never_booted(inputs: GuardInput) -> Blocked | None:
+    """Do not retry a shutdown that could not reach a machine that never booted.
+
+    A retry would fail in the same way, and the machine's claim is about to end.
+    """
+    claim = inputs.snapshot.owning_claim
+    if claim is None or not inputs.snapshot.never_booted_and_unreachable(claim):
+        return None
+    until = inputs.after(inputs.settings.retry_interval)
+    return Blocked.without_condition(
+        "Unreachable", "the machine never booted and cannot be reached", Effect.DELAY, until
+    )
+
+
+def wrong_machine(inputs: GuardInput) -> Blocked | None:
+    """Run no Job while the Node is another slot's machine. A script might use the Node name to reach it."""
+    problem = inputs.snapshot.identity.wrong_machine_message
+    if not problem:
+        return None
+    message = f"{problem}. The node is not drained and no shutdown Job runs. {WRONG_MACHINE_HINT}"
+    return Blocked(SlotCondition.WRONG_MACHINE, message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
+
+
+def protected_node(inputs: GuardInput) -> Blocked | None:
+    """Never power off a protected node, such as a control plane node or the operator's own node."""
+    snapshot, protection = inputs.snapshot, inputs.operator.protection
+    reason = protection.reason(snapshot.node_name, snapshot.node, snapshot.slot)
+    if not reason:
+        return None
+    message = f"{reason}, so it is not changed or powered off. {protection.hint(snapshot.node_name)}"
+    return Blocked(
+        "NodeProtected",
+        message,
+        effect=Effect.CANCEL,
+        condition_type=SlotCondition.PROTECTED,
+        warning=events.NODE_PROTECTED,
+    )
+
+
+def flapping(inputs: GuardInput) -> Blocked | None:
+    """Pause a slot that was shut down too often within the flapping window."""
+    record = inputs.snapshot.shutdown_record
+    until = record.flapping_until(inputs.snapshot.now, inputs.settings)
+    if until is None or _has_begun(inputs):
+        return None
+    window = format_duration(timedelta(seconds=inputs.settings.flapping_window))
+    message = (
+        f"the machine was shut down too often ({len(record.start_times)} within {window}), so shutdowns are paused "
+        f"until {format_time(until)}. Check what keeps claiming it or powering it on"
+    )
+    reason = events.POWER_FLAPPING
+    return Blocked(reason, message, until, condition_type=SlotCondition.POWER_FLAPPING, warning=reason)
+
+
+def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
+    """Pause after too many shutdown Jobs in a row have left the machine on."""
+    slot, last_error = inputs.snapshot.slot, inputs.snapshot.shutdown_record.last_error
+    attempt_or_retry_at = next_shutdown_attempt(inputs.snapshot, inputs.settings)
+    if isinstance(attempt_or_retry_at, int):
+        return None  # An attempt is left.
+    if _has_begun(inputs):
+        return None
+    until = attempt_or_retry_at
+    detail = f" ({last_error})" if last_error else ""
+    suspect = "spec.shutdownPodSpec" if slot.spec.shutdown_pod_spec else "spec.power"
+    message = (
+        f"{inputs.settings.max_attempts} shutdown Jobs did not power off machine {slot.name}{detail}. Shutdowns are "
+        f"paused until {format_time(until)}. Check {suspect} of the slot, or power off the machine manually"
+    )
+    reason = events.SHUTDOWN_ATTEMPT_LIMIT_REACHED
+    return Blocked(reason, message, until, condition_type=SlotCondition.NEEDS_HUMAN, warning=reason)
+
+
+def _is_new_slot(snapshot: SlotSnapshot) -> bool:
+    """Return whether the slot was never used, unless it is being deleted or its Node is another slot's machine."""
+    return snapshot.never_used and not snapshot.slot.deleting and not snapshot.identity.wrong_machine_message
+
+
+def _has_begun(inputs: GuardInput) -> bool:
+    """Return whether this shutdown was allowed earlier and has begun.
+
+    The flapping and attempt counts may already include such a shutdown, and it must not be blocked by its own count.
+    """
+    return inputs.job is not None or can_reuse_sequence(inputs.snapshot)
