@@ -16,7 +16,9 @@ from typing import TYPE_CHECKING
 import yaml
 
 from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_and_service_account
+from homelab_autoscaler.install.permissions import WEB_ACCOUNT
 from homelab_autoscaler.install.policies import default_policies
+from homelab_autoscaler.install.policies.action_accounts import action_account_policy
 from homelab_autoscaler.install.policies.agent import agent_policies
 from homelab_autoscaler.install.policies.builder import policy_manifests
 from homelab_autoscaler.install.policies.kubeconfigs import kubeconfigs_policy
@@ -28,6 +30,7 @@ from homelab_autoscaler.install.roles import (
     all_namespaces_roles,
     autoscaler_roles,
     cluster_api_roles,
+    forward_auth_roles,
     kubeconfig_roles,
     manager_roles,
     pool_roles,
@@ -66,6 +69,7 @@ def rendered() -> dict[Path, str]:
         CONFIG / "components" / "all-namespaces" / "role.yaml": all_namespaces_roles(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(InstallNamespaces()),
         CONFIG / "components" / "web-ui" / "role.yaml": web_ui_roles(InstallNamespaces()),
+        CONFIG / "components" / "web-ui-forward-auth" / "role.yaml": forward_auth_roles(InstallNamespaces()),
         CONFIG / "components" / "workload-clusters" / "role.yaml": kubeconfig_roles(InstallNamespaces()),
         CONFIG / "workload-cluster" / "role.yaml": workload_cluster_roles(),
         CONFIG / "agent" / "role.yaml": agent_roles(InstallNamespaces()),
@@ -78,6 +82,9 @@ def rendered() -> dict[Path, str]:
         CONFIG / "rbac" / "policies.yaml": default_policies(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "policy.yaml": [cluster_api_policy(InstallNamespaces())],
         CONFIG / "components" / "workload-clusters" / "policy.yaml": [kubeconfigs_policy(InstallNamespaces())],
+        CONFIG / "components" / "web-ui-forward-auth" / "policy.yaml": [
+            action_account_policy(WEB_ACCOUNT, InstallNamespaces(), overrides_schedules=True)
+        ],
         CONFIG / "agent" / "policy.yaml": agent_policies(),
         CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces()),
     }

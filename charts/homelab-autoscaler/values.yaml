@@ -101,8 +101,45 @@ clusterAutoscaler:
   priorityClassName: system-cluster-critical
 
 webUI:
-  # Expose the web UI through a Service, with TLS and token authentication. Port forwarding works without it.
+  # Expose the web UI through a Service, with TLS, a sign-in page and actions. Without it, the web UI is read-only and needs port forwarding.
   enabled: false
+  # Serve plain HTTP on port 80, for a reverse proxy that terminates TLS. Tokens then cross the pod network unencrypted.
+  plaintext: false
+  ingress:
+    # Create an Ingress for the web UI.
+    enabled: false
+    # Host name of the web UI, for example `machines.example.com`.
+    host: ''
+    # IngressClass. Defaults to the cluster's default class.
+    className: ''
+    # Secret with the host's certificate. Defaults to that of the controller.
+    tlsSecretName: ''
+    # Annotations for the Ingress.
+    annotations: {}
+  httpRoute:
+    # Create a Gateway API HTTPRoute for the web UI.
+    enabled: false
+    # Host name of the web UI, for example `machines.example.com`.
+    host: ''
+    # The Gateways, with an HTTPS listener.
+    parentRefs: []
+    # Filters for the route, for example for forward-auth.
+    filters: []
+    # ConfigMap with the web UI's `ca.crt`, for a BackendTLSPolicy. Required unless `webUI.plaintext` is set.
+    caConfigMap: ''
+  forwardAuth:
+    # Let a proxy such as Authelia, Authentik or oauth2-proxy authenticate users, instead of the sign-in page.
+    enabled: false
+    # Secret whose key `secret` the proxy sends in the header `X-Homelab-Proxy-Secret`. Create it in the operator's namespace.
+    secretName: homelab-autoscaler-proxy
+    # Header with the username.
+    userHeader: Remote-User
+    # Header with the groups. The proxy must replace a client's header of this name. Empty ignores groups.
+    groupsHeader: Remote-Groups
+    # Separates the groups in that header. Authentik uses the vertical bar.
+    groupsSeparator: ','
+    # Prefix for the proxy's usernames and groups in RBAC, for example `web:`. Keeps them apart from other users.
+    namePrefix: ''
 
 notifications:
   # Send a notification when a machine needs your attention.
@@ -340,6 +377,8 @@ networkPolicy:
         - cluster-autoscaler
         - clusterapi-cluster-autoscaler
         - externalgrpc-cluster-autoscaler
+  # Sources that can connect to the web UI. Set this to your reverse proxy. Defaults to all.
+  webUIIngress: []
 
 crds:
   # Install and upgrade the CRDs. Set this to false when you downgrade.

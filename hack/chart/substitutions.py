@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
+from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.policies.operator_nodes import NODES_POLICY
@@ -159,6 +160,27 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     },
     ("NetworkPolicy", f"{MANAGER}-jobs"): {"spec egress -1 to": Block(".Values.networkPolicy.jobEgress")},
     ("NetworkPolicy", f"{MANAGER}-metrics"): {"spec ingress 0 from": Block(".Values.networkPolicy.metricsIngress")},
+    ("NetworkPolicy", WEB_UI_SERVICE): {"spec ingress 0 from": Block(".Values.networkPolicy.webUIIngress")},
+    ("Service", WEB_UI_SERVICE): {
+        "metadata annotations": InAction(
+            f"with {_include('webUI.serversTransport')}",
+            {"traefik.ingress.kubernetes.io/service.serverstransport": Inline(". | quote")},
+        ),
+        "spec ports 0 port": Inline(_include("webUI.port")),
+    },
+    ("Ingress", WEB_UI_SERVICE): {
+        "metadata annotations": Block(f"{_include('webUI.ingressAnnotations')} | fromYaml"),
+        "spec ingressClassName": InAction("with .Values.webUI.ingress.className", Inline(". | quote")),
+        "spec tls 0 hosts 0": Inline("quote .Values.webUI.ingress.host"),
+        "spec tls 0 secretName": InAction("with .Values.webUI.ingress.tlsSecretName", Inline(". | quote")),
+        "spec rules 0 host": Inline("quote .Values.webUI.ingress.host"),
+    },
+    ("HTTPRoute", WEB_UI_SERVICE): {
+        "spec parentRefs": Block("default list .Values.webUI.httpRoute.parentRefs"),
+        "spec hostnames 0": Inline("quote .Values.webUI.httpRoute.host"),
+        "spec rules 0 backendRefs 0 port": Inline(_include("webUI.port")),
+        "spec rules 0 filters": Block(".Values.webUI.httpRoute.filters"),
+    },
     ("ServiceMonitor", MANAGER): {
         **_labels_with(".Values.serviceMonitor.additionalLabels"),
         "spec endpoints 0 interval": Inline(".Values.serviceMonitor.interval | quote"),
@@ -185,11 +207,18 @@ _INDEPENDENT_CONDITIONS = {
 """Kinds that can be enabled independently of the rest of their component."""
 _TEXT_REPLACEMENTS = {
     "{{": '{{ "{{" }}',  # Escapes the templates of Prometheus and Grafana.
+    f"{DEFAULT_NAMESPACE}:{MANAGER}-": "{{ .Release.Namespace }}:"
+     f"{MANAGER}-",  # Not the operator's ServiceAccount.
     f"{DEFAULT_NAMESPACE}:{MANAGER}": "{{ .Release.Namespace }}:{{ " + _include("serviceAccountName") + " }}",
     DEFAULT_NAMESPACE: "{{ .Release.Namespace }}",
     POOLS_NAMESPACE: "{{ .Values.pools.namespace }}",
     f"/name'] == '{MANAGER}'": "/name'] == '{{ " + _include("name") + " }}'",
     f"{MANAGER}-notify": "{{ .Values.notifications.secretName }}",
+    f"{MANAGER}-proxy": "{{ .Values.webUI.forwardAuth.secretName }}",
+    "=Remote-User": "={{ .Values.webUI.forwardAuth.userHeader }}",
+    "=Remote-Groups": "={{ .Values.webUI.forwardAuth.groupsHeader }}",
+    "--web-groups-separator=,": "--web-groups-separator={{ .Values.webUI.forwardAuth.groupsSeparator }}",
+    "--web-name-prefix=": "--web-name-prefix={{ .Values.webUI.forwardAuth.namePrefix }}",
     "--notify-format=json": "--notify-format={{ .Values.notifications.format }}",
 }
 """Substrings to replace in every string, in this order."""

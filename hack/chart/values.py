@@ -9,8 +9,10 @@ from homelab_api.v2alpha1 import GroupSpec
 from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_api.v2alpha1.ups import NUT_ADDRESS_PATTERN
 from homelab_autoscaler.cli.manager.prometheus import URL_PATTERN
+from homelab_autoscaler.cli.manager.web import HEADER_PATTERN
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.web.auth.proxy import SECRET_HEADER
 
 
 @dataclass(frozen=True)
@@ -30,6 +32,7 @@ class ChartValue:
 _LABEL = "[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"
 _NAME = {"type": "string", "pattern": f"^{_LABEL}$"}
 _NAME_OR_EMPTY = {"pattern": f"^({_LABEL})?$"}
+_HOST = {"pattern": rf"^({_LABEL}(\.{_LABEL})*)?$"}
 _STRING_LIST = {"items": {"type": "string"}}
 _OBJECT_LIST = {"items": {"type": "object"}}
 _NAMED_OBJECT_LIST = {"items": {"type": "object", "required": ["name"]}}
@@ -149,7 +152,63 @@ VALUES = (
     ChartValue(
         "webUI.enabled",
         False,
-        "Expose the web UI through a Service, with TLS and token authentication. Port forwarding works without it.",
+        "Expose the web UI through a Service, with TLS, a sign-in page and actions. Without it, the web UI is "
+        "read-only and needs port forwarding.",
+    ),
+    ChartValue(
+        "webUI.plaintext",
+        False,
+        "Serve plain HTTP on port 80, for a reverse proxy that terminates TLS. Tokens then cross the pod network "
+        "unencrypted.",
+    ),
+    ChartValue("webUI.ingress.enabled", False, "Create an Ingress for the web UI."),
+    ChartValue("webUI.ingress.host", "", "Host name of the web UI, for example `machines.example.com`.", _HOST),
+    ChartValue("webUI.ingress.className", "", "IngressClass. Defaults to the cluster's default class."),
+    ChartValue(
+        "webUI.ingress.tlsSecretName", "", "Secret with the host's certificate. Defaults to that of the controller."
+    ),
+    ChartValue("webUI.ingress.annotations", {}, "Annotations for the Ingress.", _ANNOTATIONS),
+    ChartValue("webUI.httpRoute.enabled", False, "Create a Gateway API HTTPRoute for the web UI."),
+    ChartValue("webUI.httpRoute.host", "", "Host name of the web UI, for example `machines.example.com`.", _HOST),
+    ChartValue("webUI.httpRoute.parentRefs", [], "The Gateways, with an HTTPS listener.", _NAMED_OBJECT_LIST),
+    ChartValue("webUI.httpRoute.filters", [], "Filters for the route, for example for forward-auth.", _OBJECT_LIST),
+    ChartValue(
+        "webUI.httpRoute.caConfigMap",
+        "",
+        "ConfigMap with the web UI's `ca.crt`, for a BackendTLSPolicy. Required unless `webUI.plaintext` is set.",
+    ),
+    ChartValue(
+        "webUI.forwardAuth.enabled",
+        False,
+        "Let a proxy such as Authelia, Authentik or oauth2-proxy authenticate users, instead of the sign-in page.",
+    ),
+    ChartValue(
+        "webUI.forwardAuth.secretName",
+        f"{MANAGER}-proxy",
+        f"Secret whose key `secret` the proxy sends in the header `{SECRET_HEADER}`. Create it in the operator's "
+        "namespace.",
+        {"pattern": "^[-.a-z0-9]+$"},
+    ),
+    ChartValue(
+        "webUI.forwardAuth.userHeader", "Remote-User", "Header with the username.", {"pattern": f"^{HEADER_PATTERN}$"}
+    ),
+    ChartValue(
+        "webUI.forwardAuth.groupsHeader",
+        "Remote-Groups",
+        "Header with the groups. The proxy must replace a client's header of this name. Empty ignores groups.",
+        {"pattern": f"^({HEADER_PATTERN})?$"},
+    ),
+    ChartValue(
+        "webUI.forwardAuth.groupsSeparator",
+        ",",
+        "Separates the groups in that header. Authentik uses the vertical bar.",
+        {"enum": [",", ";", "|"]},
+    ),
+    ChartValue(
+        "webUI.forwardAuth.namePrefix",
+        "",
+        "Prefix for the proxy's usernames and groups in RBAC, for example `web:`. Keeps them apart from other users.",
+        {"pattern": "^[-A-Za-z0-9.:/#_]*$", "not": {"pattern": "^system:"}},
     ),
     ChartValue("notifications.enabled", False, "Send a notification when a machine needs your attention."),
     ChartValue(
@@ -300,6 +359,12 @@ VALUES = (
         [],
         "Sources that can connect to the gRPC provider. Defaults to pods with the labels of Cluster Autoscaler.",
         _PEERS,
+    ),
+    ChartValue(
+        "networkPolicy.webUIIngress",
+        [],
+        "Sources that can connect to the web UI. Set this to your reverse proxy. Defaults to all.",
+        _OBJECT_LIST,
     ),
     ChartValue("crds.enabled", True, "Install and upgrade the CRDs. Set this to false when you downgrade."),
     ChartValue("crds.keep", True, "Keep the CRDs on uninstall. Deleting a CRD deletes all of its objects."),

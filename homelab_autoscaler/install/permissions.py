@@ -244,7 +244,7 @@ The agent may only change three annotations on its own Node. RBAC cannot express
 """
 
 WEB_UI_SERVICE: Final = "homelab-autoscaler-web-ui"
-"""The name of the web UI's Service and of the Secret with its certificate."""
+"""The name of the web UI's Service and of the Secret with its certificate and session key."""
 WEB_UI_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, "authentication.k8s.io", "tokenreviews", ("create",), "authenticate web UI users"
@@ -257,11 +257,46 @@ WEB_UI_PERMISSIONS: Final = (
         "",
         "secrets",
         ("get", "patch"),
-        "read and renew the web UI's certificate",
+        "the web UI's certificate and session key",
         (WEB_UI_SERVICE,),
     ),
 )
 """Needed if the web UI listens on a non-loopback address. The Kustomize component `web-ui` grants them."""
+
+ACTION_READ_PERMISSIONS: Final = (
+    *(
+        Permission(PermissionScope.POOLS, _INFRA_GROUP, resource, ("get", "list"), "find the target of an action")
+        for resource in ("groups", "nodes", "nodeclaims", "nodereclaims")
+    ),
+    Permission(
+        PermissionScope.POOLS, _SCHEDULE_GROUP, "scheduledmachines", ("get", "list"), "find a machine's schedule"
+    ),
+)
+"""Needed by a ServiceAccount that runs any action. `policies/action_accounts.py` limits the writes below to fields."""
+CLAIM_PERMISSIONS: Final = (
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodeclaims", ("create", "delete", "patch"), "claim; release"),
+)
+RECLAIM_PERMISSIONS: Final = (
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims", ("create", "delete", "reclaim"), "reclaim; return"),
+    Permission(
+        PermissionScope.POOLS, _SCHEDULE_GROUP, "scheduledmachines", ("patch",), "enable after a return; extend; skip"
+    ),
+)
+FREEZE_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "groups", ("patch",), "freeze; unfreeze"),)
+
+WEB_ACCOUNT: Final = "homelab-autoscaler-web-actions"
+"""The ServiceAccount that acts for the users of a forward-auth proxy. No pod uses it."""
+WEB_ACCOUNT_PERMISSIONS: Final = (
+    *ACTION_READ_PERMISSIONS,
+    *CLAIM_PERMISSIONS,
+    *RECLAIM_PERMISSIONS,
+    *FREEZE_PERMISSIONS,
+    Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodeclaims", ("force",), "claim outside a schedule's window"),
+)
+FORWARD_AUTH_PERMISSIONS: Final = (
+    Permission(PermissionScope.MANAGER, "", "serviceaccounts/token", ("create",), "act for web users", (WEB_ACCOUNT,)),
+)
+"""What the operator needs behind a forward-auth proxy. The Kustomize component `web-ui-forward-auth` grants it."""
 
 _MANAGE_VERBS: Final = ("create", "delete", "get", "patch")
 _CAPI_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, adopt from finos/5-spot, delete"

@@ -13,8 +13,11 @@ from homelab_api import names
 from homelab_autoscaler.install.permissions import (
     AGENT_PERMISSIONS,
     CLUSTER_API_PERMISSIONS,
+    FORWARD_AUTH_PERMISSIONS,
     KUBECONFIG_PERMISSIONS,
     MANAGER_PERMISSIONS,
+    WEB_ACCOUNT,
+    WEB_ACCOUNT_PERMISSIONS,
     WEB_UI_PERMISSIONS,
     WORKLOAD_CLUSTER_PERMISSIONS,
     Permission,
@@ -189,6 +192,18 @@ def web_ui_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
         *_grant_to_manager(
             "web-ui", _in_scope(PermissionScope.MANAGER, WEB_UI_PERMISSIONS), namespaces.manager, namespaces
         ),
+    ]
+
+
+def forward_auth_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the ServiceAccount that acts for the users of a forward-auth proxy, and the roles for using it."""
+    metadata = {"name": WEB_ACCOUNT, "namespace": namespaces.manager, "labels": {"app.kubernetes.io/name": MANAGER}}
+    subject = _service_account_subject(WEB_ACCOUNT, namespaces.manager)
+    return [
+        {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata, "automountServiceAccountToken": False},
+        # Cluster-wide, because the operator can manage pools and schedules in any namespace.
+        *_role_and_binding(WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS, _CLUSTER_WIDE, subject),
+        *_grant_to_manager("forward-auth", FORWARD_AUTH_PERMISSIONS, namespaces.manager, namespaces),
     ]
 
 

@@ -19,7 +19,7 @@ from markupsafe import Markup
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
 from homelab_autoscaler.views.history import DAY
-from homelab_autoscaler.web.access import DASHBOARD
+from homelab_autoscaler.web.urls import DASHBOARD
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

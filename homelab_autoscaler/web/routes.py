@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from aiohttp import web
 
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.web.access import DASHBOARD
+from homelab_autoscaler.web.urls import DASHBOARD, STATIC
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,7 +48,7 @@ class WebUI:
         self.routes = [
             web.get("/", _redirect_to_dashboard),
             web.get(f"{DASHBOARD}/stream{_OPTIONAL_SLASH}", self._stream, allow_head=False),
-            web.get(f"{DASHBOARD}/static/{{name}}", _static_file),
+            web.get(STATIC, _static_file),
             self._route(DASHBOARD, lambda views, _: views.overview.page()),
             self._route(
                 f"{DASHBOARD}/machines/{{namespace}}/{{name:.+?}}",

@@ -13,7 +13,15 @@ from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.runtime.http import parse_address
 from homelab_autoscaler.runtime.http.server import HttpServer, compress
 from homelab_autoscaler.runtime.webhook import ManagedCertificates, ManagedCertificatesOptions
-from homelab_autoscaler.web.access import ACCESS_CHECK, TokenAccess, UnsafeAddressError, check_host
+from homelab_autoscaler.web.auth.base import Authenticator, UnsafeAddressError
+from homelab_autoscaler.web.auth.csrf import MAX_BODY_BYTES
+from homelab_autoscaler.web.auth.local import ReadOnlyAuth
+from homelab_autoscaler.web.auth.middleware import AUTHENTICATOR, authorize
+from homelab_autoscaler.web.auth.proxy import ProxyAuth, ProxyOptions
+from homelab_autoscaler.web.auth.sessions import load_session_storage
+from homelab_autoscaler.web.auth.sign_in import SignInAuth
+from homelab_autoscaler.web.auth.tokens import ClusterAccess
+from homelab_autoscaler.web.auth.user import Reviewer
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -22,13 +30,14 @@ if TYPE_CHECKING:
     from aiohttp.typedefs import Handler
 
     from homelab_autoscaler.runtime import Manager
+    from homelab_autoscaler.settings import Settings
 
 SECURITY_HEADERS: Final = {
     "Content-Security-Policy": (
         "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src 'self'; "
-        "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+        "base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
     ),
-    "Referrer-Policy": "no-referrer",
+    "Referrer-Policy": "same-origin",  # With no-referrer, browsers send forms with `Origin: null`.
     "Cross-Origin-Opener-Policy": "same-origin",
     "Cross-Origin-Resource-Policy": "same-origin",
     "Cache-Control": "no-store",
@@ -38,11 +47,20 @@ _LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
 
 
 @dataclass(frozen=True, slots=True)
-class RemoteAccess:
-    """The TLS certificate and token check that are required on an address other than loopback."""
+class Exposure:
+    """How the operator's web UI is reached.
 
-    certificates: ManagedCertificates
-    access: TokenAccess
+    Attributes:
+        namespace: The operator's namespace, which has the Service and Secret `homelab-autoscaler-web-ui`.
+        hosts: Additional DNS names or IP addresses for the certificate.
+        plaintext: Serve HTTP, for a reverse proxy that terminates TLS.
+        proxy: Set if a forward-auth proxy authenticates the users.
+    """
+
+    namespace: str
+    hosts: Sequence[str] = ()
+    plaintext: bool = False
+    proxy: ProxyOptions | None = None
 
 
 class WebServer(HttpServer):
@@ -50,65 +68,73 @@ class WebServer(HttpServer):
 
     Args:
         address: `host:port`. Use `localhost:PORT` for both loopback addresses.
-        routes: Handle the requests that pass the access check.
-        remote_access: None on loopback, where only the Host header is checked.
+        routes: Handle the requests that have a user.
+        auth: Finds the user of each request. By default, the web UI is read-only and has no login.
+        certificates: Set to serve HTTPS.
 
     Raises:
-        UnsafeAddressError: The address is not a loopback address and `remote_access` is None.
+        UnsafeAddressError: `auth` is safe only on a loopback address, and the address is another one.
         ValueError: The address is invalid.
         OSError: The address is in use.
     """
 
     name = "web-ui"
 
-    def __init__(self, address: str, routes: Sequence[web.RouteDef], remote_access: RemoteAccess | None = None) -> None:
-        if remote_access is None and not _is_loopback(address):
-            raise UnsafeAddressError(f'"{address}" would expose the web UI without authentication. Use localhost:PORT.')
-        app = web.Application(middlewares=[_authorize, compress, _etag])
-        app[ACCESS_CHECK] = remote_access.access.check if remote_access else check_host
+    def __init__(
+        self,
+        address: str,
+        routes: Sequence[web.RouteDef],
+        auth: Authenticator | None = None,
+        certificates: ManagedCertificates | None = None,
+    ) -> None:
+        auth = auth or ReadOnlyAuth()
+        if auth.loopback_only and not _is_loopback(address):
+            raise UnsafeAddressError(f'"{address}" would expose the web UI without a sign-in. Use localhost:PORT.')
+        app = web.Application(middlewares=[authorize, compress, _etag], client_max_size=MAX_BODY_BYTES)
+        app[AUTHENTICATOR] = auth
         app.on_response_prepare.append(_set_security_headers)
-        app.add_routes(routes)
-        self._remote_access = remote_access
-        tls = remote_access.certificates.context if remote_access else None
-        super().__init__(self.name, address, app, tls=tls)
+        app.add_routes([*auth.routes, *routes])
+        self._certificates = certificates
+        super().__init__(self.name, address, app, tls=certificates.context if certificates else None)
 
     def expiry(self) -> dict[str, datetime]:
-        """Return the expiry time of each certificate in use, by role. The result is empty on loopback."""
-        return self._remote_access.certificates.expiry() if self._remote_access else {}
+        """Return the expiry time of each certificate in use, by role. The result is empty without TLS."""
+        return self._certificates.expiry() if self._certificates else {}
 
 
 def serve_web_ui(
-    manager: Manager, address: str, routes: Sequence[web.RouteDef], namespace: str, hosts: Sequence[str] = ()
+    manager: Manager, settings: Settings, address: str, routes: Sequence[web.RouteDef], exposure: Exposure
 ) -> WebServer:
-    """Add the web UI to a manager. Every replica serves it once its caches have synced.
+    """Add the web UI to a manager that has not started yet. Every replica serves it once its caches have synced.
 
-    On an address other than loopback, the server uses TLS and requires a bearer token.
-
-    Args:
-        manager: A manager that has not started yet.
-        address: `host:port` to listen on.
-        routes: The routes to serve.
-        namespace: The operator's namespace, which has the Service and Secret `homelab-autoscaler-web-ui`.
-        hosts: Additional DNS names or IP addresses for the certificate.
+    On a loopback address without a forward-auth proxy, it is read-only and has no login.
 
     Raises:
-        UnsafeAddressError: The address is not a loopback address and the operator has no permission to review tokens.
-        ApiError: The API server did not respond, or denied access to the certificate's Secret.
+        UnsafeAddressError: The web UI needs a login, and the operator has no permission to review tokens.
+        ApiError: The API server did not respond, or denied access to the web UI's Secret.
     """
-    remote_access = None
-    if not _is_loopback(address):
-        access = TokenAccess(manager.client, manager.clock)
-        access.check_permissions()
-        service = f"{WEB_UI_SERVICE}.{namespace}"
-        names = (f"{service}.svc", f"{service}.svc.cluster.local", service, WEB_UI_SERVICE, *_LOOPBACK, *hosts)
-        options = ManagedCertificatesOptions(namespace=namespace, secret=WEB_UI_SERVICE, names=names)
-        certificates = ManagedCertificates(manager.client, manager.clock, options, manager.metrics)
-        certificates.ensure()
-        manager.add(certificates, needs_leader=False)
-        remote_access = RemoteAccess(certificates, access)
-    server = WebServer(address, routes, remote_access)
+    auth: Authenticator | None = None
+    certificates = None
+    if exposure.proxy or not _is_loopback(address):
+        cluster = ClusterAccess(Reviewer(manager.client, manager.clock), manager.clock, settings)
+        cluster.check_permissions()
+        storage = load_session_storage(manager.client, exposure.namespace)
+        proxy = exposure.proxy
+        auth = ProxyAuth(cluster, storage, proxy, exposure.namespace) if proxy else SignInAuth(cluster, storage)
+        certificates = None if exposure.plaintext else _add_certificates(manager, exposure)
+    server = WebServer(address, routes, auth, certificates)
     manager.add(server, needs_leader=False)
     return server
+
+
+def _add_certificates(manager: Manager, exposure: Exposure) -> ManagedCertificates:
+    service = f"{WEB_UI_SERVICE}.{exposure.namespace}"
+    names = (f"{service}.svc", f"{service}.svc.cluster.local", service, WEB_UI_SERVICE, *_LOOPBACK, *exposure.hosts)
+    options = ManagedCertificatesOptions(namespace=exposure.namespace, secret=WEB_UI_SERVICE, names=names)
+    certificates = ManagedCertificates(manager.client, manager.clock, options, manager.metrics)
+    certificates.ensure()
+    manager.add(certificates, needs_leader=False)
+    return certificates
 
 
 def _is_loopback(address: str) -> bool:
@@ -117,13 +143,6 @@ def _is_loopback(address: str) -> bool:
 
 async def _set_security_headers(_: web.Request, response: web.StreamResponse) -> None:
     response.headers.update(SECURITY_HEADERS)
-
-
-@web.middleware
-async def _authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
-    if make_http_error := await request.app[ACCESS_CHECK](request):
-        raise make_http_error()
-    return await handler(request)
 
 
 @web.middleware

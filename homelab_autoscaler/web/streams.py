@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
-from homelab_autoscaler.web.access import is_authorized
+from homelab_autoscaler.web.auth import is_authorized
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -13,6 +13,7 @@ from installed.helm import CHART
 
 from homelab_api.names import LABEL_MANAGER
 from homelab_autoscaler import package_version
+from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, InstallNamespaces
 
@@ -26,6 +27,8 @@ OPTIONS = {
 }
 """Maps each folder of config/ to the equivalent Helm values in docs/guides/kustomize.md."""
 ALL_OPTION_VALUES = [value for values in OPTIONS.values() for value in values]
+HTTP_ROUTE = "webUI.enabled=true,webUI.httpRoute.enabled=true,webUI.httpRoute.host=machines.lan"
+GATEWAY = "webUI.httpRoute.parentRefs[0].name=gateway"
 DEFAULT_FOLDERS = [
     entry.removeprefix("../")
     for entry in yaml.load((CONFIG / "default/kustomization.yaml").read_text(), yaml.CSafeLoader)["resources"]
@@ -71,6 +74,8 @@ def test_chart_output_matches_kustomize_output(render, tmp_path, option):
     folders = {"none": [], "all": sorted(set(OPTIONS) - {"agent"})}.get(option, [option])
     if option == "components/workload-clusters":
         folders.insert(0, "components/cluster-api")
+    if option.startswith("components/web-ui-"):
+        folders = sorted({"components/web-ui", "components/web-ui-plaintext", option})
     with_crds = option not in OPTIONS
     config = os.path.relpath(CONFIG, tmp_path)
     agents = [name for name in folders if name.startswith("agent")]
@@ -133,7 +138,7 @@ def test_every_value_changes_the_output_and_renders_valid_yaml(render):
     base = [*ALL_OPTION_VALUES, "highAvailability.enabled=false", "crds.enabled=true"]
     before = render(*base)
     for path, part, default in leaves(schema, yaml.load((CHART / "values.yaml").read_text(), yaml.CSafeLoader)):
-        if f"{path}=true" in ALL_OPTION_VALUES or path == "crds.enabled":
+        if f"{path}=true" in ALL_OPTION_VALUES or path in {"crds.enabled", "webUI.httpRoute.caConfigMap"}:
             continue
         change = f"={not default}" if isinstance(default, bool) else non_default_value(path, part)
         changed = [new for old, new in zip(before, render(*base, path + change), strict=True) if new != old]
@@ -149,7 +154,7 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
     text, manifests = "".join(rendered), objects(*rendered)
     assert OPERATOR_NAMESPACE not in text
     assert POOLS_NAMESPACE not in text
-    assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot", "homelab-cluster-autoscaler"}
+    assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot", AUTOSCALER, WEB_ACCOUNT}
     pod = manifests["Deployment", "ops", "switch"]["spec"]["template"]
     assert pod["spec"]["serviceAccountName"] == "robot"
     assert LABEL_MANAGER in pod["metadata"]["labels"]
@@ -294,6 +299,14 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         ("clusterAutoscaler.enabled=true,nameOverride=cluster-autoscaler", "nameOverride cannot be"),
         (f"clusterAutoscaler.enabled=true,fullnameOverride={AUTOSCALER}", "fullnameOverride cannot be"),
         ("ups.servers[0].address=http://ups.lan", "ups/servers/0/address"),
+        ("webUI.forwardAuth.enabled=true", "Set webUI.enabled=true"),
+        ("webUI.plaintext=true", "Set webUI.enabled=true"),
+        ("webUI.enabled=true,webUI.ingress.enabled=true", "webUI.ingress.host is empty"),
+        ("webUI.ingress.host=https://machines.lan", "ingress/host"),
+        ("webUI.forwardAuth.namePrefix=system:", "namePrefix"),
+        (HTTP_ROUTE, "parentRefs is empty"),
+        (f"{HTTP_ROUTE},{GATEWAY}", "or set webUI.plaintext=true"),
+        (f"{HTTP_ROUTE},{GATEWAY},webUI.plaintext=true,webUI.httpRoute.caConfigMap=ca", "Remove one of the two"),
         ("image.tag=1234567", "want string"),
         ("allNamespaces.namespaces={attic}", "Set allNamespaces.enabled"),
     ],
@@ -344,3 +357,16 @@ def test_prometheus_servers_become_flags_and_their_secrets_are_mounted(render):
     (mount,) = (entry for entry in container["volumeMounts"] if "prometheus" in entry["name"])
     assert mount["mountPath"] == "/etc/prometheus-servers/b"
     assert [entry["secret"]["secretName"] for entry in pod["volumes"] if entry["name"] == mount["name"]] == ["login"]
+
+
+def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
+    values = [HTTP_ROUTE, GATEWAY, "webUI.httpRoute.caConfigMap=ca,webUI.ingress.enabled=true,webUI.ingress.host=a.lan"]
+    flags = [f"--set=crds.enabled=false,{','.join(values)}", "--api-versions=traefik.io/v1alpha1", "--namespace=ops"]
+    rendered = objects(subprocess.check_output(["helm", "template", CHART, "--kube-version=1.30.0", *flags], text=True))
+    found = {kind: body for (kind, _, name), body in rendered.items() if name == WEB_UI_SERVICE}
+    assert found["Ingress"]["metadata"]["annotations"] == {"nginx.ingress.kubernetes.io/backend-protocol": "HTTPS"}
+    assert list(found["Service"]["metadata"]["annotations"].values()) == [f"ops-{WEB_UI_SERVICE}@kubernetescrd"]
+    assert found["HTTPRoute"]["spec"]["rules"][0]["backendRefs"] == [{"name": WEB_UI_SERVICE, "port": 443}]
+    validation = found["BackendTLSPolicy"]["spec"]["validation"]
+    assert validation["hostname"] == found["ServersTransport"]["spec"]["serverName"] == f"{WEB_UI_SERVICE}.ops.svc"
+    assert validation["caCertificateRefs"][0]["name"] == "ca"

@@ -254,8 +254,12 @@ def serve_web_ui(kubeconfig):
                 thread.join()
 
 
+_OPENER = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+
+
 def open_url(url):
-    return urllib.request.urlopen(url, timeout=60)
+    """Open a URL with the cookies of earlier responses, as a browser does."""
+    return _OPENER.open(url, timeout=60)
 
 
 def read_url(url):

@@ -49,11 +49,12 @@ def kubeconfig_for_slots_only(homelab, user, *verbs):
 
 
 def wait_for_origin(homelab, children, dashboard):
-    """Wait for the `dashboard` command to print its URL, and return the origin."""
+    """Wait for the `dashboard` command to print its URL, open that URL to get the cookie, and return the origin."""
     url = homelab.plane.eventually(
-        lambda: children.check() or re.search(r"http://[^/]+(?=/)", dashboard.tail()), "a URL"
+        lambda: children.check() or re.search(r"(http://[^/]+)/\S+", dashboard.tail()), "a URL"
     )
-    return url[0]
+    read_url(url[0])
+    return url[1]
 
 
 def test_json_matches_its_schema_and_the_status_command(origin, homelab):

@@ -48,3 +48,20 @@
 {{- end }}
 {{- toJson $values }}
 {{- end }}
+
+{{- define "homelab-autoscaler.webUI.port" -}}
+{{ ternary 80 443 .Values.webUI.plaintext }}
+{{- end }}
+
+{{- /* Traefik's name for the web UI's ServersTransport, or nothing if the chart creates none. */}}
+{{- define "homelab-autoscaler.webUI.serversTransport" -}}
+{{- $hasTraefik := .Capabilities.APIVersions.Has "traefik.io/v1alpha1" }}
+{{- if and .Values.webUI.ingress.enabled (not .Values.webUI.plaintext) $hasTraefik }}
+{{- .Release.Namespace }}-homelab-autoscaler-web-ui@kubernetescrd
+{{- end }}
+{{- end }}
+
+{{- define "homelab-autoscaler.webUI.ingressAnnotations" -}}
+{{- $ours := .Values.webUI.plaintext | ternary (dict) (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") }}
+{{- merge (dict) (.Values.webUI.ingress.annotations | default dict) $ours | toYaml }}
+{{- end }}

@@ -24,6 +24,28 @@
 {{- if and .Values.clusterAPI.workloadClusters.enabled (not .Values.clusterAPI.enabled) }}
   {{- fail "clusterAPI.workloadClusters.enabled is true, but only Cluster API machines can join a workload cluster. Set clusterAPI.enabled=true." }}
 {{- end }}
+{{- with .Values.webUI }}
+  {{- range $name, $part := pick . "forwardAuth" "httpRoute" "ingress" }}
+    {{- if and $part.enabled (not $.Values.webUI.enabled) }}
+      {{- fail (printf "webUI.%s.enabled is true, but the web UI has no Service. Set webUI.enabled=true." $name) }}
+    {{- end }}
+    {{- if and $part.enabled (hasKey $part "host") (not $part.host) }}
+      {{- fail (printf "webUI.%s.host is empty. Set it to the host name of the web UI, for example machines.example.com." $name) }}
+    {{- end }}
+  {{- end }}
+  {{- if and .plaintext (not .enabled) }}
+    {{- fail "webUI.plaintext is true, but the web UI has no Service. Set webUI.enabled=true." }}
+  {{- end }}
+  {{- if and .httpRoute.enabled (not .httpRoute.parentRefs) }}
+    {{- fail "webUI.httpRoute.parentRefs is empty, so no Gateway would serve the route. Set the name and namespace of your Gateway in it." }}
+  {{- end }}
+  {{- if and .httpRoute.enabled (not .plaintext) (not .httpRoute.caConfigMap) }}
+    {{- fail "The Gateway cannot verify the web UI's certificate. Set webUI.httpRoute.caConfigMap to a ConfigMap with its CA, or set webUI.plaintext=true to use plain HTTP behind the Gateway." }}
+  {{- end }}
+  {{- if and .httpRoute.enabled .plaintext .httpRoute.caConfigMap }}
+    {{- fail "webUI.httpRoute.caConfigMap makes the Gateway use TLS, but webUI.plaintext is true. Remove one of the two values." }}
+  {{- end }}
+{{- end }}
 {{- if .Values.clusterAutoscaler.enabled }}
   {{- range $value, $name := dict "nameOverride" .Values.nameOverride "fullnameOverride" .Values.fullnameOverride "serviceAccount.name" .Values.serviceAccount.name }}
     {{- if or (eq $name "homelab-cluster-autoscaler") (and (eq $value "nameOverride") (eq $name "cluster-autoscaler")) }}

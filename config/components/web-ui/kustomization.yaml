@@ -1,5 +1,5 @@
-# Exposes the web UI and its JSON API through the Service homelab-autoscaler-web-ui, with TLS. Clients need the token of
-# a user with the ClusterRole homelab-autoscaler-web-ui-reader. `kubectl port-forward` works without this component.
+# Exposes the web UI and its JSON API through the Service homelab-autoscaler-web-ui, with TLS. Users sign in with a
+# Kubernetes token. Without this component, the web UI is read-only and needs `kubectl port-forward`.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -1,4 +1,4 @@
-# Allows all sources, because clients are often outside the cluster and every request needs a token.
+# Allows all sources, because clients and reverse proxies can be anywhere, and every request is authenticated.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

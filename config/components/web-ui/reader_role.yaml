@@ -1,3 +1,4 @@
+# Can read all namespaces in the web UI and its JSON API, but nothing with kubectl.
 # Not bound by default. Use a ClusterRoleBinding, because URL paths are not namespaced.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -22,7 +22,7 @@ from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.runtime.manager.process import stop_on_signals
-from homelab_autoscaler.web.access import DASHBOARD
+from homelab_autoscaler.web.auth.local import KubeconfigAuth
 from homelab_autoscaler.web.routes import WebUI
 from homelab_autoscaler.web.server import WebServer
 from homelab_autoscaler.web.standalone import standalone_source
@@ -43,7 +43,7 @@ def dashboard(
 ) -> None:
     """Serve the web UI on this computer until Ctrl-C. Only a kubeconfig is needed.
 
-    The web UI is read-only. It shows the resources that you have permission to list.
+    The web UI shows and changes what your kubeconfig's user may. Its URL contains a secret, so do not share it.
 
     Examples:
         # Serve the web UI and print its URL
@@ -59,8 +59,9 @@ def dashboard(
         pools_namespace = None if others or all_namespaces else first
         source = standalone_source(cluster.client, pools_namespace, cluster.clock, settings)
         web_ui = WebUI(source, cluster.flags)
+        auth = KubeconfigAuth(cluster.client, cluster.clock)
         server, bound_address = bind_web_ui(
-            "--address", address, lambda listen_address: WebServer(listen_address, web_ui.routes)
+            "--address", address, lambda listen_address: WebServer(listen_address, web_ui.routes, auth)
         )
         if source.left_out:
             warn(f"these resources are not shown, because you may not list them: {', '.join(source.left_out)}")
@@ -70,7 +71,7 @@ def dashboard(
         try:
             if source.cache.wait_for_sync(stop, _CACHE_SYNC_TIMEOUT):
                 scope = f"namespace {pools_namespace}" if pools_namespace else "all namespaces"
-                typer.echo(f"Serving the web UI for {scope} at http://{bound_address}{DASHBOARD}")
+                typer.echo(f"Serving the web UI for {scope} at http://{bound_address}{auth.start_path}")
                 server.run(stop)
             elif not stop.is_set():
                 missing = ", ".join(source.cache.unsynced())

@@ -18,7 +18,7 @@ from homelab_autoscaler.cli.manager.notifications import NotificationFlags
 from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
 from homelab_autoscaler.cli.manager.run import ElectionFlags, ManagerFlags, PortFlags, run_operator
 from homelab_autoscaler.cli.manager.ups import parse_ups_servers
-from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP
+from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP, WebFlags, parse_proxy_flags
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags
 from homelab_autoscaler.cli.settings_flags import with_settings_flags
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
@@ -142,12 +142,32 @@ def manager(
         _flag(
             _WEB_UI,
             "ADDRESS",
-            "Serve the web UI here. Outside loopback, it uses TLS and tokens, which need the Helm value "
+            "Serve the web UI here. Outside loopback, it uses TLS and has a sign-in, which need the Helm value "
             "`webUI.enabled`.",
             show_default=DEFAULT_ADDRESS_HELP,
         ),
     ] = None,
     web_host: Annotated[list[str] | None, _flag(_WEB_UI, "HOST", _EXTRA_HOST_HELP)] = None,
+    web_plaintext: Annotated[
+        bool,
+        typer.Option(
+            "--web-plaintext",
+            help="Serve HTTP, for a reverse proxy that terminates TLS. Helm value: `webUI.plaintext`.",
+            rich_help_panel=_WEB_UI,
+        ),
+    ] = False,
+    web_proxy_secret_file: Annotated[
+        str,
+        _flag(
+            _WEB_UI, "FILE", "Trust a forward-auth proxy that sends this secret. Helm values: `webUI.forwardAuth.*`."
+        ),
+    ] = "",
+    web_user_header: Annotated[str, _flag(_WEB_UI, "NAME", "The proxy's header with the username.")] = "Remote-User",
+    web_groups_header: Annotated[
+        str, _flag(_WEB_UI, "NAME", "The proxy's header with the groups. Empty ignores groups.")
+    ] = "Remote-Groups",
+    web_groups_separator: Annotated[str, _flag(_WEB_UI, "CHARACTER", "Separates the groups in that header.")] = ",",
+    web_name_prefix: Annotated[str, _flag(_WEB_UI, "TEXT", "A prefix for the proxy's usernames and groups.")] = "",
     autoscaler: Annotated[
         str,
         _flag(
@@ -279,6 +299,9 @@ def manager(
     configure_logs(log_level, log_format)
     if namespace and all_namespaces:
         raise UsageError("--namespace and --all-namespaces cannot be used together")
+    proxy = parse_proxy_flags(
+        web_proxy_secret_file, web_user_header, web_groups_header, web_groups_separator, web_name_prefix
+    )
     run_operator(
         ManagerFlags(
             kubeconfig=kubeconfig,
@@ -290,8 +313,7 @@ def manager(
             ports=PortFlags(
                 health=health_address,
                 metrics=metrics_address,
-                web_ui=web_address,
-                web_ui_hosts=tuple(web_host or ()),
+                web_ui=WebFlags(web_address, tuple(web_host or ()), web_plaintext, proxy),
                 grpc=grpc_address,
                 grpc_service=grpc_service,
                 grpc_hosts=tuple(grpc_host or ()),

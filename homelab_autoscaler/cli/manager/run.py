@@ -16,7 +16,7 @@ from homelab_autoscaler.cli.connection import check_cluster, cluster_config, par
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags, add_notifications
 from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, wait_for_api_server
-from homelab_autoscaler.cli.manager.web import add_web_ui
+from homelab_autoscaler.cli.manager.web import WebFlags, add_web_ui
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, fetch_own_service_account
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
@@ -66,7 +66,7 @@ class ElectionFlags:
 
 @dataclass(frozen=True, slots=True)
 class PortFlags:
-    """The flags of the manager's servers. An empty address disables a server. `web_ui=None` selects the default."""
+    """The flags of the manager's servers. An empty address disables a server."""
 
     health: str
     metrics: str
@@ -77,8 +77,7 @@ class PortFlags:
     grpc_certificate: str | None = None
     grpc_key: str | None = None
     grpc_client_ca: str | None = None
-    web_ui: str | None = None
-    web_ui_hosts: tuple[str, ...] = ()
+    web_ui: WebFlags = field(default_factory=WebFlags)
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,8 +229,8 @@ def _build_manager(
             manager, flags.webhook, pod_policy, pools_namespace, own_namespace, cluster_api=flags.cluster_api
         )
         expiry_monitor.add("the validating webhook", certificates.expiry)
-    if flags.ports.web_ui != "":  # None selects the default address.
-        web_server = add_web_ui(manager, settings, flags.ports.web_ui, own_namespace, flags.ports.web_ui_hosts)
+    if flags.ports.web_ui.address != "":  # None selects the default address.
+        web_server = add_web_ui(manager, settings, flags.ports.web_ui, own_namespace)
         expiry_monitor.add("the web UI", web_server.expiry)
     # After a container restart, the pod may still have the leader label although this process is not the leader.
     leader_label.clear()
@@ -297,7 +296,7 @@ def _listen_addresses(flags: ManagerFlags) -> dict[str, str]:
     addresses = {
         "--health-address": ports.health,
         "--metrics-address": ports.metrics,
-        "--web-address": ports.web_ui,
+        "--web-address": ports.web_ui.address,
         "--grpc-address": ports.grpc,
         "--webhook-address": flags.webhook.address,
     }

@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import errno
+import re
+from dataclasses import dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import structlog
 
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.runtime.http import format_address, parse_address
-from homelab_autoscaler.web.access import DASHBOARD, UnsafeAddressError
+from homelab_autoscaler.web.auth.base import UnsafeAddressError
+from homelab_autoscaler.web.auth.proxy import ProxyOptions
 from homelab_autoscaler.web.events import RecentEvents
 from homelab_autoscaler.web.routes import WebUI
-from homelab_autoscaler.web.server import WebServer, serve_web_ui
+from homelab_autoscaler.web.server import Exposure, WebServer, serve_web_ui
 from homelab_autoscaler.web.source import DataSource
+from homelab_autoscaler.web.urls import DASHBOARD
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
 
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.settings import Settings
@@ -25,19 +30,52 @@ log = structlog.get_logger("homelab_autoscaler.manager")
 
 DEFAULT_ADDRESS: Final = "localhost:8082"
 DEFAULT_ADDRESS_HELP: Final = f"{DEFAULT_ADDRESS}, or else a free port"
+HEADER_PATTERN: Final = "[A-Za-z][-A-Za-z0-9]*"
 
 
-def add_web_ui(
-    manager: Manager, settings: Settings, address: str | None, own_namespace: str, hosts: Sequence[str]
-) -> WebServer:
+@dataclass(frozen=True, slots=True)
+class WebFlags:
+    """The web UI's flags. An empty address disables it, and None selects the default address."""
+
+    address: str | None = None
+    hosts: tuple[str, ...] = ()
+    plaintext: bool = False
+    proxy: ProxyOptions | None = None
+
+
+def parse_proxy_flags(
+    secret_file: str, user_header: str, groups_header: str, groups_separator: str, prefix: str
+) -> ProxyOptions | None:
+    """Return the options for a forward-auth proxy, or None if `secret_file` is empty.
+
+    Raises:
+        UsageError: A value is invalid.
+    """
+    if not secret_file:
+        return None
+    for flag, value, pattern, example in (
+        ("--web-user-header", user_header, HEADER_PATTERN, "Remote-User"),
+        ("--web-groups-header", groups_header, f"({HEADER_PATTERN})?", "Remote-Groups"),
+        ("--web-groups-separator", groups_separator, ".", ","),
+    ):
+        if not re.fullmatch(pattern, value):
+            raise UsageError(f'{flag}: "{value}" is invalid. Use for example "{example}"')
+    options = ProxyOptions(Path(secret_file), user_header, groups_header, groups_separator, prefix)
+    try:
+        options.read_secret()
+    except ValueError as error:  # The operator must keep managing machines, and the Secret may be created later.
+        log.warning("the web UI rejects the forward-auth proxy until its secret is valid", error=str(error))
+    return options
+
+
+def add_web_ui(manager: Manager, settings: Settings, flags: WebFlags, own_namespace: str) -> WebServer:
     """Add the web UI to the manager and return its server. Raises the same errors as `bind_web_ui`.
 
     Args:
         manager: A manager that has not started yet.
         settings: The operator's settings.
-        address: The value of `--web-address`, or None for the default address.
-        own_namespace: The operator's namespace, which holds the web UI's Service and certificate Secret.
-        hosts: Additional DNS names and IP addresses for the certificate.
+        flags: The web UI's flags.
+        own_namespace: The operator's namespace, which holds the web UI's Service and Secret.
     """
     # `events` and `source` need each other. The lambda looks up `source` only when it is called.
     events = RecentEvents(since=manager.clock.now(), on_change=lambda: source.notify_listeners())  # noqa: PLW0108
@@ -46,10 +84,11 @@ def add_web_ui(
     )
     manager.recorder.on_event(events.record)
     routes = WebUI(source).routes
+    exposure = Exposure(own_namespace, flags.hosts, flags.plaintext, flags.proxy)
     server, bound_address = bind_web_ui(
         flag="--web-address",
-        address=address,
-        create_server=lambda listen_address: serve_web_ui(manager, listen_address, routes, own_namespace, hosts),
+        address=flags.address,
+        create_server=lambda listen_address: serve_web_ui(manager, settings, listen_address, routes, exposure),
     )
     log.info("serving the web UI", address=bound_address, path=DASHBOARD)
     return server

@@ -33,9 +33,9 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, ResourceInfo
     from homelab_autoscaler.install.roles import InstallNamespaces
 
-_FORCE: Final = "force"
+FORCE: Final = "force"
 """A custom RBAC verb on claims and schedules. It allows skipping a drain and overriding the operator's records."""
-_RECLAIM: Final = "reclaim"
+RECLAIM: Final = "reclaim"
 """A custom RBAC verb on NodeReclaims. It allows reclaiming and returning a machine."""
 
 _SCHEDULES: Final = fivespot.ScheduledMachine.resource
@@ -75,13 +75,13 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
         _keeps_finalizer(names.FINALIZER_MACHINE): f"the finalizer {names.FINALIZER_MACHINE}",
         "!has(request.subResource) || request.subResource == ''": "the status",
     }
-    hint = _grant_hint(_FORCE, claims, "admin")
+    hint = _grant_hint(FORCE, claims, "admin")
     return Policy(
         name=f"{MANAGER}-claims",
         rules=[resource_rule(claims.group, claims.plural, f"{claims.plural}/status")],
         conditions=conditions,
         variables={
-            "mayForce": _may(_FORCE, claims, _NAME),
+            "mayForce": _may(FORCE, claims, _NAME),
             **_changed_annotations(exempt=may_be_written),
         },
         validations=[
@@ -106,14 +106,14 @@ def _reclaims_policy(conditions: dict[str, str]) -> Policy:
         rules=[resource_rule(reclaims.group, reclaims.plural, operations=_ALL_WRITES)],
         conditions=conditions,
         variables={
-            "mayReclaim": _may(_RECLAIM, reclaims, _NAME),
+            "mayReclaim": _may(RECLAIM, reclaims, _NAME),
             "mayDeleteSlot": _may_delete_slot(_NAME),
             **_changed_annotations(),
         },
         validations=[
             require(
                 "variables.mayReclaim || oldObject != null && variables.mayDeleteSlot",
-                f"you are not allowed to reclaim or return this machine. {_grant_hint(_RECLAIM, reclaims, 'owner')}",
+                f"you are not allowed to reclaim or return this machine. {_grant_hint(RECLAIM, reclaims, 'owner')}",
             ),
             require(
                 f"object == null || (oldObject == null ? object.spec.source == '{ReclaimSource.MANUAL}' "
@@ -139,8 +139,8 @@ def _schedules_policy(conditions: dict[str, str]) -> Policy:
         validations=[
             require(
                 "!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || "
-                f"{_may(_FORCE, _SCHEDULES, _NAME)}",
-                f"you are not allowed to turn on spec.killSwitch. {_grant_hint(_FORCE, _SCHEDULES, 'admin')}",
+                f"{_may(FORCE, _SCHEDULES, _NAME)}",
+                f"you are not allowed to turn on spec.killSwitch. {_grant_hint(FORCE, _SCHEDULES, 'admin')}",
             ),
             *(
                 require(
@@ -157,7 +157,7 @@ def _schedules_policy(conditions: dict[str, str]) -> Policy:
 def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
     """Return the policy for the parts of a schedule that reclaim or return its machine."""
     reclaims, slot_name = NodeReclaim.resource, f"{_EITHER}.spec.slotRef.name"
-    hint = _grant_hint(_RECLAIM, reclaims, "owner")
+    hint = _grant_hint(RECLAIM, reclaims, "owner")
     disabled_by = fivespot.ANNOTATION_RECLAIM_DISABLED
     protected = [disabled_by, fivespot.ANNOTATION_RECLAIM_FIELD, fivespot.ANNOTATION_RETURN_NOW]
 
@@ -170,11 +170,11 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
         conditions=conditions,
         variables={
             **_changed_annotations(exempt=f"!(key in {protected})"),
-            "ownsSlot": f"{_may(_RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}",
+            "ownsSlot": f"{_may(RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}",
             "ownsCapiMachine": f"{_may_on_machines('create')} || {_may_on_machines('delete')}",
             "mayReclaim": (
                 f"has({_EITHER}.spec.slotRef) ? variables.ownsSlot "
-                f": variables.ownsCapiMachine || {_may(_RECLAIM, reclaims, _NAME)}"
+                f": variables.ownsCapiMachine || {_may(RECLAIM, reclaims, _NAME)}"
             ),
         },
         validations=[

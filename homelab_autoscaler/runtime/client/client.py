@@ -19,6 +19,7 @@ from homelab_autoscaler.runtime.client.request import (
     object_path,
     with_query,
 )
+from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.runtime.client.sender import RetryPolicy, Sender
 from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, Transport
 from homelab_autoscaler.runtime.errors import (
@@ -387,6 +388,17 @@ class Client:
             body=body,
             repeatable=False,
         )
+
+    def request_token(self, namespace: str, service_account: str, seconds: int) -> str:
+        """Return a new token of a ServiceAccount that is valid for `seconds`, which must be at least 600."""
+        body = {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenRequest",
+            "spec": {"expirationSeconds": seconds},
+        }
+        request_info = RequestInfo("create", ServiceAccount, namespace, service_account, "token")
+        path = object_path(ServiceAccount.resource, service_account, namespace, "token")
+        return str(self._request_json(request_info, "POST", path, body=body)["status"]["token"])
 
     def read_log(self, pod: Pod, container: str, max_bytes: int) -> str:
         """Return the start of a container's log.

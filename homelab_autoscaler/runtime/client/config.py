@@ -6,8 +6,10 @@ only when needed, because importing it is slow.
 
 from __future__ import annotations
 
+import copy
 import os
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -43,6 +45,7 @@ class ClientConfig:
         namespace: The namespace of the kubeconfig context or of the pod, or None.
         authorization: Returns the Authorization header, refreshing it if necessary. It can block on an exec plugin.
         make_pool: Creates a connection pool of the given size for `host`.
+        make_anonymous_pool: Like `make_pool`, but the connections present no client certificate.
         source: The origin of the configuration, for messages.
     """
 
@@ -50,7 +53,14 @@ class ClientConfig:
     namespace: str | None = None
     authorization: Callable[[], str | None] = field(default=_no_authorization, repr=False)
     make_pool: Callable[[int], HTTPConnectionPool] = field(default=lambda _: _raise_missing_make_pool(), repr=False)
+    make_anonymous_pool: Callable[[int], HTTPConnectionPool] = field(
+        default=lambda _: _raise_missing_make_pool(), repr=False
+    )
     source: str = "code"
+
+    def with_token(self, token: str) -> ClientConfig:
+        """Return a configuration for the same server whose only credential is a bearer token."""
+        return replace(self, authorization=lambda: f"Bearer {token}", make_pool=self.make_anonymous_pool)
 
     @classmethod
     def for_url(cls, url: str, *, token: str | None = None, ca_file: str | None = None) -> ClientConfig:
@@ -64,6 +74,7 @@ class ClientConfig:
             host=url.rstrip("/"),
             authorization=lambda: f"Bearer {token}" if token else None,
             make_pool=make_pool,
+            make_anonymous_pool=make_pool,
             source=url,
         )
 
@@ -218,13 +229,16 @@ def _context_namespace(content: object, context: str | None) -> str | None:
 
 
 def _from_kubernetes_configuration(configuration: Any, namespace: str | None, source: str) -> ClientConfig:
-    def make_pool(size: int) -> HTTPConnectionPool:
+    def make_pool(size: int, *, anonymous: bool = False) -> HTTPConnectionPool:
         from kubernetes.client.rest import RESTClientObject  # noqa: PLC0415 - slow to import
         from kubernetes.utils.keepalive import tcp_keepalive_socket_options  # noqa: PLC0415
 
-        configuration.connection_pool_maxsize = size
-        configuration.socket_options = tcp_keepalive_socket_options()
-        manager = RESTClientObject(configuration).pool_manager
+        options = copy.copy(configuration)
+        options.connection_pool_maxsize = size
+        options.socket_options = tcp_keepalive_socket_options()
+        if anonymous:  # The API server prefers a client certificate to a token.
+            options.cert_file = options.key_file = None
+        manager = RESTClientObject(options).pool_manager
         return manager.connection_from_url(configuration.host)
 
     def authorization() -> str | None:
@@ -240,5 +254,6 @@ def _from_kubernetes_configuration(configuration: Any, namespace: str | None, so
         namespace=namespace,
         authorization=authorization,
         make_pool=make_pool,
+        make_anonymous_pool=partial(make_pool, anonymous=True),
         source=source,
     )

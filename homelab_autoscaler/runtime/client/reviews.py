@@ -1,4 +1,4 @@
-"""The review kinds, which ask the API server to authenticate or authorize a user. They are never stored."""
+"""The kinds with which a client asks the API server to authenticate or authorize a user, or to issue a token."""
 
 from __future__ import annotations
 
@@ -22,6 +22,14 @@ class SubjectAccessReview(KubeObject):
 
     spec: JsonObject = Field(default_factory=dict)
     status: _AccessStatus = Field(default_factory=_AccessStatus)
+
+
+class SelfSubjectAccessReview(SubjectAccessReview):
+    """Asks whether the caller may perform an action. Any user may create one."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        "authorization.k8s.io", "v1", "SelfSubjectAccessReview", "selfsubjectaccessreviews", namespaced=False
+    )
 
 
 class _TokenStatus(KubeModel):
@@ -56,3 +64,9 @@ class SelfSubjectReview(KubeObject):
     )
 
     status: _SelfStatus = Field(default_factory=_SelfStatus)
+
+
+class ServiceAccount(KubeObject):
+    """The identity of a program. Only its subresource `token` is used."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "ServiceAccount", "serviceaccounts")

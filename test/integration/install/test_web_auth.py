@@ -17,8 +17,10 @@ from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
 from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, load_config
 from homelab_autoscaler.runtime.errors import ForbiddenError
 from homelab_autoscaler.runtime.testing import eventually
-from homelab_autoscaler.web.access import REVIEW_CACHE_SECONDS, UnsafeAddressError
-from homelab_autoscaler.web.server import serve_web_ui
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.web.auth.base import UnsafeAddressError
+from homelab_autoscaler.web.auth.user import REVIEW_CACHE_SECONDS
+from homelab_autoscaler.web.server import Exposure, serve_web_ui
 from homelab_autoscaler.web.streams import EventStreams, encode_event
 from kube_sandbox.net import free_port
 
@@ -60,7 +62,7 @@ def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
     manager.client.before_request(lambda request, _: requests.append(request.kind.resource.kind))
     routes = [web.get("/live", streams.serve), text_route("/{path:.*}", "seen")]
     with pytest.raises(UnsafeAddressError, match=r"webUI\.enabled"):
-        serve_web_ui(manager, ":0", routes, OPERATOR_NAMESPACE)
+        serve_web_ui(manager, Settings(), ":0", routes, Exposure(OPERATOR_NAMESPACE))
 
     installed.kubectl("apply", "-f", f"{COMPONENT}/role.yaml", "-f", f"{COMPONENT}/reader_role.yaml")
     documented_results = [
@@ -73,7 +75,7 @@ def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
     def try_to_serve():
         # A real API server applies new roles after a short delay.
         with contextlib.suppress(UnsafeAddressError, ForbiddenError):
-            servers.append(serve_web_ui(manager, ":0", routes, OPERATOR_NAMESPACE))
+            servers.append(serve_web_ui(manager, Settings(), ":0", routes, Exposure(OPERATOR_NAMESPACE)))
         return bool(servers)
 
     eventually(try_to_serve, TIMEOUT_SECONDS, what="the server has started")

@@ -4,8 +4,8 @@ import time
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from homelab_autoscaler.actions.errors import InvalidInputError
 
+from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.actions.times import parse_future_time
 
 WEEK = timedelta(days=7)

@@ -12,7 +12,7 @@ from http_helpers import TIMEOUT_SECONDS, fetch_response, open_response, run_in_
 
 from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS
 from homelab_autoscaler.runtime.testing import eventually
-from homelab_autoscaler.web.access import UnsafeAddressError
+from homelab_autoscaler.web.auth.base import UnsafeAddressError
 from homelab_autoscaler.web.server import SECURITY_HEADERS, WebServer
 from homelab_autoscaler.web.streams import MAX_QUEUED_EVENTS, RELOAD, EventQueue, EventStreams, encode_event
 

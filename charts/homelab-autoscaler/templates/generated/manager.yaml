@@ -91,6 +91,24 @@ spec:
             {{- if .Values.webUI.enabled }}
             - '--web-address=:8443'
             {{- end }}
+            {{- if .Values.webUI.forwardAuth.enabled }}
+            - --web-proxy-secret-file=/etc/web-proxy/secret
+            {{- end }}
+            {{- if .Values.webUI.forwardAuth.enabled }}
+            - '--web-user-header={{ .Values.webUI.forwardAuth.userHeader }}'
+            {{- end }}
+            {{- if .Values.webUI.forwardAuth.enabled }}
+            - '--web-groups-header={{ .Values.webUI.forwardAuth.groupsHeader }}'
+            {{- end }}
+            {{- if .Values.webUI.forwardAuth.enabled }}
+            - '--web-groups-separator={{ .Values.webUI.forwardAuth.groupsSeparator }}'
+            {{- end }}
+            {{- if .Values.webUI.forwardAuth.enabled }}
+            - '--web-name-prefix={{ .Values.webUI.forwardAuth.namePrefix }}'
+            {{- end }}
+            {{- if .Values.webUI.plaintext }}
+            - --web-plaintext
+            {{- end }}
             {{- if .Values.webhookClientAuth.enabled }}
             - --webhook-client-ca=/etc/webhook-client-ca/ca.crt
             {{- end }}
@@ -193,6 +211,11 @@ spec:
               name: notify
               readOnly: true
             {{- end }}
+            {{- if .Values.webUI.forwardAuth.enabled }}
+            - mountPath: /etc/web-proxy
+              name: web-proxy
+              readOnly: true
+            {{- end }}
             {{- if .Values.webhookClientAuth.enabled }}
             - mountPath: /etc/webhook-client-ca
               name: webhook-client-ca
@@ -246,6 +269,13 @@ spec:
           secret:
             defaultMode: 288
             secretName: '{{ .Values.notifications.secretName }}'
+        {{- end }}
+        {{- if .Values.webUI.forwardAuth.enabled }}
+        - name: web-proxy
+          secret:
+            defaultMode: 288
+            optional: true
+            secretName: '{{ .Values.webUI.forwardAuth.secretName }}'
         {{- end }}
         {{- if .Values.webhookClientAuth.enabled }}
         - configMap:

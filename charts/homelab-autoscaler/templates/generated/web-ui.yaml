@@ -128,10 +128,14 @@ metadata:
     {{- end }}
   name: homelab-autoscaler-web-ui
   namespace: '{{ .Release.Namespace }}'
+  {{- with include "homelab-autoscaler.webUI.serversTransport" . }}
+  annotations:
+    traefik.ingress.kubernetes.io/service.serverstransport: {{ . | quote }}
+  {{- end }}
 spec:
   ports:
     - name: web-ui
-      port: 443
+      port: {{ include "homelab-autoscaler.webUI.port" . }}
       protocol: TCP
       targetPort: web-ui
   selector:
@@ -155,6 +159,10 @@ spec:
     - ports:
         - port: web-ui
           protocol: TCP
+      {{- with .Values.networkPolicy.webUIIngress }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
   podSelector:
     matchLabels:
       app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}

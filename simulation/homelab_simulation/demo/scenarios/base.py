@@ -22,7 +22,7 @@ from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, ServerCl
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.views.snapshot import PoolSnapshot, read_pool_snapshot
-from homelab_autoscaler.web.access import DASHBOARD
+from homelab_autoscaler.web.urls import DASHBOARD
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.chaos import LEASE_FLAGS, ManagerKiller
 from kube_sandbox.net import free_port

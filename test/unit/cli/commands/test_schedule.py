@@ -7,10 +7,10 @@ from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
 import pytest
-from homelab_autoscaler.actions.errors import ActionError
 from rich.console import Console
 
 from homelab_api.fivespot.v1beta1 import Schedule
+from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.schedules import extend_window, skip_window
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
 from homelab_autoscaler.schedule.parser import parse_schedule

@@ -1,0 +1,149 @@
+"""The policy that limits a ServiceAccount to the fields which the functions in `actions` write.
+
+The web UI behind a forward-auth proxy and the Home Assistant bridge each have such a ServiceAccount. RBAC can only
+grant every field. For example, the permission to freeze a pool would also allow changing its limits and hooks.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.fivespot import v1beta1 as fivespot
+from homelab_api.v2alpha1 import Call, Node, Reason, ReclaimSource
+from homelab_autoscaler.install.policies.builder import (
+    Policy,
+    changed_keys,
+    changes_only,
+    changes_only_metadata,
+    is_service_account,
+    metadata_map,
+    or_default,
+    require,
+    resource_rule,
+)
+from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from homelab_autoscaler.install.roles import InstallNamespaces
+
+_NEW_METADATA: Final = ("name", "namespace", "uid", "creationTimestamp", "generation", "managedFields")
+"""The metadata of every new object. The API server sets all but the first two."""
+_CLAIM_SPEC: Final = (
+    "slotRef",
+    "request",
+    "requestedBy",
+    "requestedAt",
+    "deadlineAt",
+    "expiresAt",
+    "maxNodeProvisionTime",
+    "ttlSecondsAfterFinished",
+)
+_CLAIM_LABELS: Final = (names.LABEL_NODE, names.LABEL_GROUP, names.LABEL_SHORT_GROUP)
+_OLD_SPEC: Final = "variables.old.spec"
+_NEW_SPEC: Final = "variables.new.spec"
+
+
+def action_account_policy(account: str, install: InstallNamespaces, *, overrides_schedules: bool = False) -> Policy:
+    """Return the policy for a ServiceAccount in the operator's namespace. The policy has the same name.
+
+    Args:
+        account: The name of the ServiceAccount.
+        install: The namespaces of the installation.
+        overrides_schedules: Also allow extending and skipping a window, and claiming a machine outside its windows.
+    """
+    claim_annotations = [names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER]
+    schedule_annotations = []
+    if overrides_schedules:
+        claim_annotations.append(fivespot.ANNOTATION_OUTSIDE_WINDOW)
+        schedule_annotations.append(fivespot.ANNOTATION_OVERRIDE)
+    rules = {
+        ("CREATE", "nodeclaims"): (_is_manual_claim(claim_annotations), "create only a plain manual claim"),
+        ("UPDATE", "nodeclaims"): (_releases_or_extends(), "change only the expiry and the end reason of a claim"),
+        ("CREATE", "nodereclaims"): (_is_manual_reclaim(), "set only the slot and the reason of a reclaim"),
+        ("UPDATE", "groups"): (_freezes(), f"change only the annotation {names.ANNOTATION_FREEZE} of a pool"),
+        ("UPDATE", "scheduledmachines"): (
+            _returns_or_annotates(schedule_annotations),
+            "only enable a schedule that a reclaim disabled" + (", or override it" if overrides_schedules else ""),
+        ),
+    }
+    return Policy(
+        name=account,
+        rules=[
+            resource_rule(names.GROUP, "groups", "nodeclaims", "nodereclaims"),
+            resource_rule(fivespot.GROUP, "scheduledmachines"),
+        ],
+        conditions={"is-the-account": is_service_account(install.manager, account)},
+        variables={
+            "old": "dyn(oldObject)",
+            "new": "dyn(object)",
+            "before": metadata_map("oldObject", "annotations"),
+            "after": metadata_map("object", "annotations"),
+            "changed": changed_keys("variables.before", "variables.after"),
+        },
+        validations=[
+            require(
+                f"request.operation != '{operation}' || request.resource.resource != '{resource}' || ({expression})",
+                f"the ServiceAccount {account} can {allowed}",
+            )
+            for (operation, resource), (expression, allowed) in rules.items()
+        ],
+    )
+
+
+def _has_only(mapping: str, keys: Sequence[str]) -> str:
+    return f"{mapping}.all(key, key in {list(keys)})"
+
+
+def _is_manual_claim(annotations: Sequence[str]) -> str:
+    owners = or_default("variables.new.metadata.ownerReferences", "[]")
+    return " && ".join(
+        [
+            f"{_NEW_SPEC}.request.call == '{Call.MANUAL}'",
+            _has_only(_NEW_SPEC, _CLAIM_SPEC),
+            _has_only("variables.new.metadata", [*_NEW_METADATA, "labels", "annotations", "ownerReferences"]),
+            _has_only(metadata_map("object", "labels"), _CLAIM_LABELS),
+            _has_only("variables.after", annotations),
+            f"{owners}.all(owner, owner.kind == '{Node.resource.kind}' && owner.name == {_NEW_SPEC}.slotRef.name)",
+        ]
+    )
+
+
+def _releases_or_extends() -> str:
+    return (
+        f"{changes_only_metadata('annotations')} && {changes_only(_OLD_SPEC, _NEW_SPEC, ['expiresAt'])} && "
+        f"variables.changed.all(key, key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
+        f"variables.after[key] == '{Reason.DELETED_BY_HAND}')"
+    )
+
+
+def _is_manual_reclaim() -> str:
+    return (
+        f"{_NEW_SPEC}.source == '{ReclaimSource.MANUAL}' && {_has_only(_NEW_SPEC, ['slotRef', 'reason', 'source'])} && "
+        f"{_has_only('variables.new.metadata', _NEW_METADATA)}"
+    )
+
+
+def _freezes() -> str:
+    return (
+        f"{changes_only_metadata('annotations')} && {_NEW_SPEC} == {_OLD_SPEC} && "
+        f"{_has_only('variables.changed', [names.ANNOTATION_FREEZE])}"
+    )
+
+
+def _returns_or_annotates(annotations: Sequence[str]) -> str:
+    enables = " && ".join(
+        [
+            f"'{fivespot.ANNOTATION_RECLAIM_DISABLED}' in variables.before",
+            changes_only(_OLD_SPEC, _NEW_SPEC, ["enabled", "schedule"]),
+            changes_only(f"{_OLD_SPEC}.schedule", f"{_NEW_SPEC}.schedule", ["enabled"]),
+            *(f"(!variables.old.{field} || variables.new.{field})" for field in fivespot.EnabledField),
+        ]
+    )
+    return (
+        f"{changes_only_metadata('annotations')} && ({_NEW_SPEC} == {_OLD_SPEC} || {enables}) && "
+        f"variables.changed.all(key, key in {list(annotations)} || "
+        f"key in {list(RECLAIM_ANNOTATIONS)} && !(key in variables.after))"
+    )

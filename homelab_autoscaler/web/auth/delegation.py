@@ -1,0 +1,82 @@
+"""Acts for a user who has no Kubernetes token, with a ServiceAccount that all such users share.
+
+Before the client sends a request, a SubjectAccessReview checks that the user could send the same request. The checks
+are derived from the request, so a change to an action cannot bypass them. The admission policies in
+`install/policies/users.py` see only the ServiceAccount, so their custom verbs are checked here too.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from homelab_api import names
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.actions.access import Access
+from homelab_autoscaler.install.permissions import WEB_ACCOUNT
+from homelab_autoscaler.install.policies.users import FORCE, RECLAIM
+from homelab_autoscaler.runtime import ForbiddenError
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.runtime.client.request import RequestInfo
+    from homelab_autoscaler.web.auth.tokens import ClusterAccess
+
+_TOKEN_SECONDS: Final = 600
+"""The shortest lifetime that Kubernetes allows."""
+_ANNOTATIONS_WITHOUT_FORCE: Final = frozenset(
+    {names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER, names.ANNOTATION_END_REASON}
+)
+
+
+def delegated_client(cluster: ClusterAccess, namespace: str, subject: JsonObject) -> Client:
+    """Return a client of the web UI's ServiceAccount that raises ForbiddenError for what `subject` may not do.
+
+    Raises:
+        ApiError: The API server issued no token for the ServiceAccount in `namespace`.
+    """
+    client = cluster.client_for(cluster.reviewer.client.request_token(namespace, WEB_ACCOUNT, _TOKEN_SECONDS))
+
+    def authorize(request: RequestInfo, body: Any) -> None:
+        for needed in _needed_access(client, request, body):
+            if not any(cluster.reviewer.review(subject, access) for access in needed):
+                raise ForbiddenError(_describe_denial(subject["user"], needed[0]), status=403)
+
+    client.before_request(authorize)
+    return client
+
+
+def _needed_access(client: Client, request: RequestInfo, body: Any) -> list[tuple[Access, ...]]:
+    """Return the permissions that a request needs. One permission of each tuple is enough."""
+    resource = request.kind.resource
+    plural = f"{resource.plural}/{request.subresource}".rstrip("/")
+    named = Access(request.verb, resource.group, plural, request.namespace, request.name)
+    # When the API server authorizes a create, it does not know the name yet.
+    needed: list[tuple[Access, ...]] = [(replace(named, name="") if request.verb == "create" else named,)]
+    if request.is_read:
+        return needed
+    annotations = set(body.get("metadata", {}).get("annotations") or ())
+    if request.kind is NodeClaim and annotations - _ANNOTATIONS_WITHOUT_FORCE:
+        needed.append((replace(named, verb=FORCE),))
+    elif request.kind is NodeReclaim:
+        needed.append((replace(named, verb=RECLAIM),) if request.verb == "create" else _may_return(named, request.name))
+    elif request.kind is ScheduledMachine and ("spec" in body or annotations - {ANNOTATION_OVERRIDE}):
+        slot = client.get(ScheduledMachine, request.name, request.namespace).spec.slot_ref
+        needed.append(_may_return(named, slot.name) if slot else _may_return(named, request.name)[:1])
+    return needed
+
+
+def _may_return(request: Access, name: str) -> tuple[Access, Access]:
+    """Return the two permissions that each allow ending a reclaim."""
+    return (
+        Access(RECLAIM, names.GROUP, NodeReclaim.resource.plural, request.namespace, name),
+        Access("delete", names.GROUP, Node.resource.plural, request.namespace, name),
+    )
+
+
+def _describe_denial(user: str, access: Access) -> str:
+    named = f' "{access.name}"' if access.name else ""
+    scope = f'in the namespace "{access.namespace}"' if access.namespace else "at the cluster scope"
+    return f'User "{user}" cannot {access.verb} resource "{access.resource}"{named} {scope}'

@@ -1,0 +1,35 @@
+"""The session cookie of the operator's web UI, and the key that encrypts it."""
+
+from __future__ import annotations
+
+import secrets
+from typing import TYPE_CHECKING, Final
+
+from aiohttp_session.cookie_storage import EncryptedCookieStorage
+
+from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.runtime.certs.store import SecretStore, read_entry
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime import Client
+
+SESSION_COOKIE: Final = "__Host-homelab-session"
+"""With this prefix, browsers do not let other subdomains set the cookie."""
+SESSION_SECONDS: Final = 14 * 24 * 3600
+_KEY_ENTRY: Final = "session.key"
+_KEY_BYTES: Final = 32
+
+
+def load_session_storage(client: Client, namespace: str) -> EncryptedCookieStorage:
+    """Return a storage with the key in the web UI's Secret, which all replicas share. A missing key is created.
+
+    Raises:
+        ApiError: The Secret could not be read or written.
+    """
+    store = SecretStore(client, namespace)
+    secret = store.read(WEB_UI_SERVICE)
+    while len(key := read_entry(secret, _KEY_ENTRY)) != _KEY_BYTES:
+        # If another replica wrote first, this returns what it stored.
+        secret = store.write(WEB_UI_SERVICE, {_KEY_ENTRY: secrets.token_bytes(_KEY_BYTES)}, secret)
+    # With Strict, a link from another site would lead to the sign-in page.
+    return EncryptedCookieStorage(key, cookie_name=SESSION_COOKIE, max_age=SESSION_SECONDS, secure=True, samesite="Lax")

@@ -1,0 +1,10 @@
+"""The URL paths that several modules of the web UI refer to."""
+
+from typing import Final
+
+DASHBOARD: Final = "/dashboard"
+"""The start page. A user who may `get` this nonResourceURL can read all namespaces in the web UI."""
+STATIC: Final = f"{DASHBOARD}/static/{{name}}"
+"""The route of the style sheet, the script and the icon, which need no authentication."""
+SIGN_IN: Final = f"{DASHBOARD}/sign-in"
+SIGN_OUT: Final = f"{DASHBOARD}/sign-out"
