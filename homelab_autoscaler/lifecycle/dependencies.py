@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Protocol
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.claim.status import ClaimStatusWriter
-from homelab_autoscaler.energy.metering import Metering
 from homelab_autoscaler.lifecycle.api_denials import ApiDenials
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN
@@ -31,6 +30,7 @@ from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, CachedSnapshotReader, UncachedSnapshotReader
 from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller, UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
+from homelab_autoscaler.lifecycle.status.metering import Metering
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE
 from homelab_autoscaler.slot.node_protection import NodeProtection

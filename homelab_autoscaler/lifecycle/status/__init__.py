@@ -1,1 +1,1 @@
-"""What a slot reports in its status: its conditions and its display status. `writer` writes them."""
+"""What a slot reports in its status: its conditions, display status and energy use. `writer` writes them."""

@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.meta import Condition, JsonObject
-    from homelab_autoscaler.energy.metering import Metering
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.status.metering import Metering
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.settings import Settings
 

@@ -17,12 +17,7 @@ from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import derive
-from homelab_autoscaler.phase.energy import (
-    claim_energy,
-    manager_outages,
-    pool_tariff,
-    power_unknown_since,
-)
+from homelab_autoscaler.phase.energy import claim_energy, manager_outages, pool_tariff, power_unknown_since
 from homelab_autoscaler.phase.energy_record import EnergyObservation
 from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.runtime import ApiError

@@ -1,1 +1,0 @@
-"""Energy accounting for machines. `metering` collects the inputs."""
