@@ -111,12 +111,12 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
             it does not count as a failure if the node did not become usable in time.
     """
     status = claim.status
-    excused_by_return = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
+    is_caused_by_return = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
     startup_failed = claim.phase is ClaimPhase.FAILED and status.reason in STARTUP_FAILURE_REASONS
-    is_excused = excused_by_return or source_of(claim).is_background
+    is_exempt = is_caused_by_return or source_of(claim).is_background
     if status.ready_at is not None:
         attempt, streak_at = status.attempt, None
-    elif startup_failed and _was_startup_attempted(claim) and not is_excused:
+    elif startup_failed and _was_startup_attempted(claim) and not is_exempt:
         attempt, streak_at = status.attempt, status.finished_at
     elif previous is not None:
         attempt, streak_at = previous.attempt, previous.streak_at

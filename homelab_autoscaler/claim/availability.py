@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from enum import StrEnum
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -26,26 +26,26 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict
 
 
-class ObstacleKind(StrEnum):
+class ObstacleKind(Enum):
     """The kinds of reason why a slot cannot be claimed."""
 
-    DELETING = "leaving"
-    RECLAIMED = "held"
-    POWER_CUT = "power cut"
-    CLAIMED = "claimed"
-    POWER_CYCLE_TEST = "power test"
-    PAUSED = "paused"
-    SHARED_NODE = "shared-node"
-    SHARED_DEVICE = "shared-device"
-    GROUP_CONFLICT = "group-conflict"
-    NEWER_SCHEMA = "too-new"
+    DELETING = auto()
+    RECLAIMED = auto()
+    POWER_CUT = auto()
+    CLAIMED = auto()
+    POWER_CYCLE_TEST = auto()
+    PAUSED = auto()
+    SHARED_NODE = auto()
+    SHARED_DEVICE = auto()
+    GROUP_CONFLICT = auto()
+    NEWER_SCHEMA = auto()
     """The slot cannot be parsed, for example because it uses a driver of a newer version of the operator."""
-    EXHAUSTED = "exhausted"
-    CORDONED = "cordoned"
-    ON = "on"
-    KUBELET_ALIVE = "speaks"
-    JOB_RUNNING = "job"
-    SHUTDOWN_PENDING = "owed"
+    EXHAUSTED = auto()
+    CORDONED = auto()
+    ON = auto()
+    KUBELET_ALIVE = auto()
+    JOB_RUNNING = auto()
+    SHUTDOWN_PENDING = auto()
 
 
 IGNORED_IN_TAKEOVER: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})

@@ -54,7 +54,7 @@ from homelab_autoscaler.runtime.errors import (
     ServerTimeoutError,
     TransportError,
 )
-from homelab_autoscaler.slot.power_cut import claim_refusal
+from homelab_autoscaler.slot.power_cut import why_claim_rejected
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -208,8 +208,8 @@ class ClaimFactory:
             slot = self._refresh_slot(slot)
         if slot.deleting:
             raise SlotGoneError(f'slot "{slot.name}" is being deleted')
-        if slot.group and (refusal := claim_refusal(slot, self._get_group(slot.group, slot.namespace))):
-            raise SlotUnavailableError(refusal)
+        if slot.group and (rejection := why_claim_rejected(slot, self._get_group(slot.group, slot.namespace))):
+            raise SlotUnavailableError(rejection)
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:

@@ -92,21 +92,6 @@ class ControllerDependencies(Dependencies):
         agent_config: Writes the node label and the ConfigMap for the reclaim agent.
         nodes_without_agent: The names of the nodes that should have a ready reclaim agent and have none.
         ejector: Removes the workloads from a reclaimed machine.
-
-    This module also uses the following attributes, which are inherited from `Dependencies`:
-
-        client: The uncached API client.
-        cache: The informers.
-        clock: The operator's clock.
-        recorder: Records Kubernetes Events.
-        slots: The cached slots.
-        claims: The cached NodeClaims.
-        nodes: The cached Kubernetes Nodes.
-        jobs: Creates, unsuspends and deletes lifecycle Jobs.
-        node_writer: Patches and deletes Kubernetes Nodes.
-        claim_status: Writes the status of claims.
-        denials: The requests that the API server currently denies, and when to retry them.
-        identity_checker: Checks that a Kubernetes Node belongs to the physical machine that its slot describes.
     """
 
     def __init__(self, manager: Manager, settings: Settings, options: ControllerOptions) -> None:

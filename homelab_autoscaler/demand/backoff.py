@@ -47,7 +47,7 @@ class Outcome(IntEnum):
     SUCCEEDED = 4
 
 
-class Backoff(NamedTuple):
+class WakeBackoff(NamedTuple):
     """The number of wasted boots in a row, and the time before which the machine is not woken again."""
 
     failures: int
@@ -89,7 +89,7 @@ class WakeRecord:
 
     claim_uid: str = ""
     outcomes: Mapping[str, Outcome] = field(default_factory=dict)
-    backoffs: Mapping[str, Backoff] = field(default_factory=dict)
+    backoffs: Mapping[str, WakeBackoff] = field(default_factory=dict)
 
     @classmethod
     def read(cls, slot: Node) -> Self:
@@ -98,7 +98,7 @@ class WakeRecord:
             body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_WAKE_BACKOFF])
             outcomes = {key: Outcome[name] for key, name in body["outcomes"].items() if _KEY.fullmatch(key)}
             backoffs = {
-                key: Backoff(failures, until)
+                key: WakeBackoff(failures, until)
                 for key, entry in body["backoffs"].items()
                 if _KEY.fullmatch(key)
                 and (failures := annotation_values.read_count(entry["failures"]))
@@ -118,7 +118,7 @@ class WakeRecord:
         outcomes = {key: outcome.name for key, outcome in self.outcomes.items()}
         return json.dumps({"claim": self.claim_uid, "outcomes": outcomes, "backoffs": backoffs}, sort_keys=True)
 
-    def active(self, now: datetime) -> dict[str, Backoff]:
+    def active(self, now: datetime) -> dict[str, WakeBackoff]:
         """Return the backoffs that delay a boot now."""
         return {key: entry for key, entry in self.backoffs.items() if now < entry.until}
 
@@ -140,7 +140,7 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
         if claim is not None:
             record = _observe(record, claim, view, settings, now)
         if claim is None or not claim.wants_machine:
-            record = _close(_excuse_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
+            record = _close(_adjust_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
     for claim in claims:
         if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
             opened = WakeRecord(claim.uid, dict.fromkeys(templates_of(claim), Outcome.UNUSED), record.backoffs)
@@ -176,15 +176,15 @@ def _is_idle_release(claim: NodeClaim) -> bool:
     return not claim.wants_machine and end_reason(claim) is Reason.IDLE
 
 
-def _excuse_outcomes(
+def _adjust_outcomes(
     record: WakeRecord, claim: NodeClaim | None, group: Group | None, settings: Settings, now: datetime
 ) -> WakeRecord:
-    """Drop or improve the outcomes that must not cause a backoff. That needs the claim, which shows how it ended."""
+    """Drop or change the outcomes that must not cause a backoff, depending on how the claim ended."""
     if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
         return record
     if not _is_idle_release(claim):  # For example, a reclaim or a power cut interrupted the pods.
-        excused = {Outcome.UNUSED, Outcome.FAILED}
-        return replace(record, outcomes={key: entry for key, entry in record.outcomes.items() if entry not in excused})
+        ignored = {Outcome.UNUSED, Outcome.FAILED}
+        return replace(record, outcomes={key: entry for key, entry in record.outcomes.items() if entry not in ignored})
     if now - claim.status.ready_at > group.spec.wake_on_demand.idle_timeout + timedelta(seconds=settings.wake_backoff):
         # The machine was in use for so long that a failed pod does not cause frequent boots.
         kept = {key: Outcome.RAN if entry is Outcome.FAILED else entry for key, entry in record.outcomes.items()}
@@ -193,14 +193,14 @@ def _excuse_outcomes(
 
 
 def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
-    """Turn the outcomes into backoffs. They start now, so that the time for which the machine was on does not count."""
+    """Convert the outcomes to backoffs. They start now, so that the time for which the machine was on does not count."""
     longest = timedelta(seconds=settings.wake_backoff_max)
     backoffs = {key: entry for key, entry in record.backoffs.items() if abs(entry.until - now) <= longest}
 
     def count_failure(key: str, tolerated: int) -> None:
         failures = backoffs[key].failures + 1 if key in backoffs else 1
         seconds = settings.wake_backoff * 2 ** min(failures - tolerated - 1, 32) if failures > tolerated else 0
-        backoffs[key] = Backoff(failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0))
+        backoffs[key] = WakeBackoff(failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0))
 
     useful = {key for key, outcome in record.outcomes.items() if outcome in {Outcome.RAN, Outcome.SUCCEEDED}}
     wasted = sorted(record.outcomes.keys() - useful)

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-    from homelab_autoscaler.demand.usage import NeedyPod
+    from homelab_autoscaler.demand.usage import BlockingPod
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
 
@@ -47,7 +47,7 @@ PODS_UNKNOWN: Final = new_condition(
     ClaimCondition.IDLE, False, "PodsUnknown", "the operator cannot read the pods. See the conditions of the Group"
 )
 _MAX_LISTED_PODS: Final = 3
-_TURN_TIMEOUT: Final = timedelta(minutes=5)
+_EARLIER_RELEASE_TIMEOUT: Final = timedelta(minutes=5)
 """How long a release delays the next one at most, so that a stuck drain does not keep other machines on."""
 _CORDON_TIMEOUT: Final = timedelta(hours=24)
 """The minimum idle timeout of a node that a user or another controller has cordoned, for example to upgrade it."""
@@ -62,8 +62,8 @@ class Candidate:
         group: The slot's pool.
         claim: The claim.
         evicted: The pods that a release would evict.
-        needy: Those of them that need the machine.
-        idle_since: The start of the idle timeout. It has no meaning while `needy` is not empty.
+        blocking_pods: The evicted pods that need the machine.
+        idle_since: The start of the idle timeout. It has no meaning while `blocking_pods` is not empty.
         blocker: Why the machine stays on although it is idle, or "".
         blocked_until: When the passing of time may end that, or None.
     """
@@ -72,7 +72,7 @@ class Candidate:
     group: Group
     claim: NodeClaim
     evicted: Sequence[PodSummary]
-    needy: Sequence[NeedyPod]
+    blocking_pods: Sequence[BlockingPod]
     idle_since: datetime
     blocker: str = ""
     blocked_until: datetime | None = None
@@ -84,15 +84,15 @@ class Candidate:
 
     def is_due(self, now: datetime) -> bool:
         """Return whether the claim is to be released now."""
-        return not self.needy and not self.blocker and now >= self.due_at
+        return not self.blocking_pods and not self.blocker and now >= self.due_at
 
     @property
     def condition(self) -> Condition:
         """The claim's `Idle` condition, without its transition time."""
-        if self.needy:
+        if self.blocking_pods:
             # Without a count, and with the oldest pods first, the message rarely changes while pods come and go.
-            listed = [f"pod {entry.pod.key} {entry.reason}" for entry in self.needy[:_MAX_LISTED_PODS]]
-            more = ["more pods need the machine"] if len(self.needy) > _MAX_LISTED_PODS else []
+            listed = [f"pod {entry.pod.key} {entry.reason}" for entry in self.blocking_pods[:_MAX_LISTED_PODS]]
+            more = ["more pods need the machine"] if len(self.blocking_pods) > _MAX_LISTED_PODS else []
             return new_condition(ClaimCondition.IDLE, False, NEEDED_BY_PODS, "; ".join(listed + more))
         if self.blocker:
             message = f"no running pod needs the machine, but it stays on: {self.blocker}"
@@ -147,7 +147,9 @@ def plan_releases(
         for claim in view.claims_of(slot):
             if group is not None and not slot.deleting and is_candidate(claim, group):
                 evicted, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
-                candidates.append(Candidate(slot, group, claim, evicted, usage.find_needy(slot, evicted), since))
+                candidates.append(
+                    Candidate(slot, group, claim, evicted, usage.find_blocking_pods(slot, evicted), since)
+                )
     # The last ones stay on for `minSize`: the cheapest, and then the oldest. A wasted boot must not replace them.
     candidates.sort(key=lambda entry: (hourly_rate(entry.slot), entry.claim.status.ready_at or now, key_of(entry.slot)))
     candidates.reverse()
@@ -160,7 +162,7 @@ def plan_releases(
     for candidate in candidates:
         pool = candidate.group.namespace, candidate.group.name
         blocker, until = "", None
-        if not candidate.needy:
+        if not candidate.blocking_pods:
             blockers = chain(
                 _find_blockers(view, candidate, sizes[pool], protection, now),
                 _frequent_boots(candidate, settings, now),
@@ -171,7 +173,7 @@ def plan_releases(
             if not blocker:
                 sizes[pool] -= 1
         plan.append(replace(candidate, blocker=blocker, blocked_until=until))
-    # Of the machines that are due, the empty ones go first, so that no pod is moved twice.
+    # Of the machines that are due, the empty ones are released first, so that no pod is moved twice.
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
 
 
@@ -186,12 +188,12 @@ def _idle_since(usage: Usage, slot: Node, claim: NodeClaim, seen_pods: Sequence[
     since = stored.last_transition_time if stored is not None and stored.status == "True" else None
     if since is None or since > now:
         return now
-    # The pods that came and went between two plans or while the operator was not running, and when they ended.
+    # The pods that started and ended between two plans or while the operator was not running, and when they ended.
     running = {pod.uid for pod in usage.pods_to_evict(slot)}
     past = [(pod, now) for pod in seen_pods if pod.state.node_name == node_name and pod.uid not in running]
     past += [(pod, pod.state.ended_at) for pod in usage.view.pods_on(node_name) if pod.state.ended_at is not None]
     for pod, ended_at in past:
-        if since < ended_at <= now and is_workload(pod) and usage.find_needy(slot, [pod]):
+        if since < ended_at <= now and is_workload(pod) and usage.find_blocking_pods(slot, [pod]):
             since = ended_at
     return since
 
@@ -263,5 +265,5 @@ def _earlier_releases(view: ClusterView, candidate: Candidate, now: datetime) ->
             continue
         is_same_pool = (other.namespace, other.spec.request.group) == (candidate.group.namespace, candidate.group.name)
         must_wait = candidate.evicted or (is_same_pool and not other.status.shutdown_job_name)
-        if must_wait and now < released_at + _TURN_TIMEOUT:
-            yield "another machine is released first", released_at + _TURN_TIMEOUT
+        if must_wait and now < released_at + _EARLIER_RELEASE_TIMEOUT:
+            yield "another machine is released first", released_at + _EARLIER_RELEASE_TIMEOUT

@@ -24,7 +24,7 @@ from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, sourc
 from homelab_autoscaler.demand.backoff import WakeRecord, current_record, list_templates, settled_at, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
-from homelab_autoscaler.demand.pod_fit.packing import Machine
+from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, expected_room
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power
@@ -260,22 +260,22 @@ class WakePlanner:
         return list(current_rooms((node for node in self._view.all(CoreNode) if node.name not in own), ()).values())
 
     @cached_property
-    def _machines(self) -> list[Machine]:
+    def _machines(self) -> list[MachineOption]:
         return [self._machine(entry) for entry in sorted(map(self._candidate, self._slots), key=self._preference)]
 
     def _preference(self, entry: _Candidate) -> tuple[bool, bool, SlotRank]:
         """Return the sort key that decides between equally good machines.
 
         A machine whose startup has begun is filled before one whose claim can still be cancelled. A machine that was
-        just in use is woken again. If machines took turns, none would boot often enough to be kept on.
+        just in use is woken again. If the machines alternated, none would boot often enough to be kept on.
         """
         was_just_used = self._now - entry.rank.last_used < timedelta(seconds=self._settings.flapping_pause)
         return not (entry.claim and entry.claim.committed), not was_just_used, entry.rank
 
-    def _machine(self, entry: _Candidate) -> Machine:
+    def _machine(self, entry: _Candidate) -> MachineOption:
         view, slot, settings = self._view, entry.slot, entry.group.spec.wake_on_demand
         node, pods = view.node_of(slot), view.pods_on(slot.spec.kubernetes_node_name)
-        machine = Machine(
+        machine = MachineOption(
             self._name(slot),
             self._name(entry.group),
             expected_room(slot, entry.group, node, view.all(DaemonSetSummary), pods),

@@ -1,4 +1,7 @@
-"""Decides which pods need the machine that they run on. In doubt, a pod needs it. See docs/design/wake-on-demand.md."""
+"""Decides which pods need the machine that they run on.
+
+A pod needs its machine unless it is certain that the pod can be moved. See docs/design/wake-on-demand.md.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ _MIN_STAY: Final = timedelta(hours=1)
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
 
 
-class NeedyPod(NamedTuple):
+class BlockingPod(NamedTuple):
     """A pod that needs its machine. `reason` continues a sentence about the pod, such as "has no controller"."""
 
     pod: PodSummary
@@ -54,7 +57,7 @@ def is_lasting(claim: NodeClaim, now: datetime) -> bool:
 
 
 class Usage:
-    """Answers which pods need their machines, for one view of the cluster."""
+    """Determines which pods need their machines, for one view of the cluster."""
 
     def __init__(self, view: ClusterView, now: datetime) -> None:
         self.view = view
@@ -65,24 +68,24 @@ class Usage:
         pods = self.view.pods_on(slot.spec.kubernetes_node_name)
         return [pod for pod in pods if is_workload(pod) and not pod.ended and not pod.deleting]
 
-    def find_needy(self, slot: Node, pods: Iterable[PodSummary]) -> list[NeedyPod]:
+    def find_blocking_pods(self, slot: Node, pods: Iterable[PodSummary]) -> list[BlockingPod]:
         """Return those of the pods that cannot be moved off the slot's machine together, oldest first."""
         pods = list(pods)
         releases = self._releases_before(slot) if pods else []
         budgets = {pod.uid: self._budgets_of(pod) for pod in pods}
         evictions = Counter(budget.uid for entries in budgets.values() for budget in entries)
-        needy, evictable = [], []
+        blocking_pods, evictable = [], []
         for pod in pods:
             reason = _why_not_evictable(pod) or _why_budget_blocks(budgets[pod.uid], evictions)
             if not reason and any(record.is_replaced_by(pod, self.now) for record in releases):
                 reason = "came back after the last attempt to move it"
             if reason:
-                needy.append(NeedyPod(pod, reason))
+                blocking_pods.append(BlockingPod(pod, reason))
             else:
                 evictable.append(pod)
         if evictable:
-            needy += self._find_unplaced(evictable, slot.spec.kubernetes_node_name)
-        return sorted(needy, key=lambda entry: (entry.pod.metadata.creation_timestamp or _NEVER, entry.pod.key))
+            blocking_pods += self._find_unplaced(evictable, slot.spec.kubernetes_node_name)
+        return sorted(blocking_pods, key=lambda entry: (entry.pod.metadata.creation_timestamp or _NEVER, entry.pod.key))
 
     def _releases_before(self, slot: Node) -> list[MovedPods]:
         """Return the records of the releases whose pods were not meant to end up on this machine.
@@ -101,7 +104,7 @@ class Usage:
     def _releases(self) -> dict[str, MovedPods]:
         return {key_of(slot): record for slot in self.view.all(Node) if (record := MovedPods.read(slot))}
 
-    def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[NeedyPod]:
+    def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[BlockingPod]:
         """Place the pods on the other nodes, largest first, and yield those that are left over."""
         rooms = {name: room for name, room in self._destinations.items() if name != own_node}
         entries = ((pod, self.view.storage.needs_of(pod)) for pod in pods)
@@ -110,11 +113,11 @@ class Usage:
             if (room := next(fitting, None)) is not None:
                 rooms[room.name] = room.with_pods([needs])
             elif needs.problem:
-                yield NeedyPod(pod, f"cannot be moved ({needs.problem})")
+                yield BlockingPod(pod, f"cannot be moved ({needs.problem})")
             elif needs.unmodelled:
-                yield NeedyPod(pod, f"has {needs.unmodelled}, which the operator cannot check on other nodes")
+                yield BlockingPod(pod, f"has {needs.unmodelled}, which the operator cannot check on other nodes")
             else:
-                yield NeedyPod(pod, "fits on no other ready node")
+                yield BlockingPod(pod, "fits on no other ready node")
 
     @cached_property
     def _destinations(self) -> dict[str, Room]:

@@ -1,7 +1,7 @@
 """The slot annotation that records since when a machine is off, and how its last maintenance wake ended.
 
-Claims are garbage collected, and the slot's status does not tell a failed boot from a machine that was on. See
-docs/design/maintenance-wake.md.
+Claims are garbage collected, and the slot's status does not distinguish a failed boot from a machine that was on.
+See docs/design/maintenance-wake.md.
 """
 
 from __future__ import annotations

@@ -117,7 +117,7 @@ class BusyError(CommandRejectedError):
     """The device is busy. The request is repeated while the Job has time."""
 
 
-class UnavailableError(BusyError):
+class DeviceUnavailableError(BusyError):
     """Like `BusyError`, but the answer does not prove that the command had no effect. A proxy may have sent it."""
 
 
@@ -296,7 +296,7 @@ class DriverContext:
             raise
         try:
             yield
-        except (StoppedError, UnconfirmedError, UnavailableError):
+        except (StoppedError, UnconfirmedError, DeviceUnavailableError):
             raise
         except PowerError as error:
             if self._command_delivered and isinstance(error, SettingError | ConnectError):

@@ -20,11 +20,11 @@ from homelab_autoscaler.power.driver import (
     ConnectError,
     CredentialsError,
     DeviceState,
+    DeviceUnavailableError,
     NotSupportedError,
     PowerError,
     SettingError,
     StoppedError,
-    UnavailableError,
     UnconfirmedError,
     UnreachableError,
 )
@@ -226,7 +226,7 @@ class PowerSwitcher:
         """
         sent_at = self._clock.monotonic()
         is_final = not _is_temporary(error) and not isinstance(error, UnconfirmedError)
-        self._may_have_effect |= isinstance(error, UnconfirmedError | UnavailableError)
+        self._may_have_effect |= isinstance(error, UnconfirmedError | DeviceUnavailableError)
         while not self._is_out_of_time():
             self._pause()
             state = self._read_back(target)

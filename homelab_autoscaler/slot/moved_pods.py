@@ -27,7 +27,7 @@ _MAX_OWNERS: Final = 110
 _MAX_UID_LENGTH: Final = 36
 _REPLACEMENT_WINDOW: Final = timedelta(minutes=10)
 """A pod that is created this soon after the release counts as a replacement. A StatefulSet waits for the old pod."""
-_MEMORY: Final = timedelta(hours=24)
+_KEEP_ON_DURATION: Final = timedelta(hours=24)
 """How long a pod that came back keeps the machine on. After that, the operator tries to move it again."""
 
 
@@ -63,7 +63,7 @@ class MovedPods:
         """Return whether the pod replaces one that the release evicted within the last day."""
         created_at = pod.metadata.creation_timestamp
         is_replacement = created_at is not None and self.at <= created_at <= self.at + _REPLACEMENT_WINDOW
-        return is_replacement and now < self.at + _MEMORY and _owner_uid(pod) in self.owner_uids
+        return is_replacement and now < self.at + _KEEP_ON_DURATION and _owner_uid(pod) in self.owner_uids
 
 
 def _owner_uid(pod: KubeObject) -> str:

@@ -53,7 +53,7 @@ def find_power_cut(group: Group | None) -> PowerCut | None:
     return PowerCut(status.state, message, group.spec.ups.drain_timeout)
 
 
-def claim_refusal(slot: Node, group: Group | None) -> str:
+def why_claim_rejected(slot: Node, group: Group | None) -> str:
     """Return the error for a new claim while the slot's pool is shed, or "" if claims are allowed."""
     cut = find_power_cut(group)
     if cut is None or not cut.forbids_claims:

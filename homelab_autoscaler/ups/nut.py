@@ -129,16 +129,16 @@ def find_allowed_ups(nut: NutServer, servers: Sequence[AllowedServer]) -> NutUps
     return ReadFailure(FailureReason.NOT_ALLOWED, message)
 
 
-def read_state(ask: Callable[[str], str], name: str, login: Sequence[str] = ()) -> Reading:
-    """Return the state of a UPS. `ask` sends a request and returns the reply. `login` has the first requests to send.
+def read_state(send: Callable[[str], str], name: str, login: Sequence[str] = ()) -> Reading:
+    """Return the state of a UPS. `send` sends a request and returns the reply. `login` has the first requests to send.
 
     Raises:
         NutError: The server reports an error, or a reply is invalid.
     """
     for request in login:
-        if not (reply := ask(request)).startswith("OK"):
+        if not (reply := send(request)).startswith("OK"):
             raise _reply_error(reply)
-    flags = set(_read_variable(ask, name, "ups.status").upper().split())
+    flags = set(_read_variable(send, name, "ups.status").upper().split())
     low_battery, forced_shutdown = "LB" in flags, "FSD" in flags
     has_mains = not flags.isdisjoint(_MAINS_FLAGS)
     if not (has_mains or "OB" in flags or low_battery or forced_shutdown):
@@ -146,13 +146,13 @@ def read_state(ask: Callable[[str], str], name: str, login: Sequence[str] = ()) 
     # A calibration runs on battery although there is mains power. A low battery is a risk in any case.
     is_harmless_test = "CAL" in flags and not low_battery
     on_battery = not is_harmless_test if "OB" in flags else low_battery and not has_mains
-    charge = _parse_charge(_read_variable(ask, name, "battery.charge"))
+    charge = _parse_charge(_read_variable(send, name, "battery.charge"))
     return Reading(on_battery=on_battery, low_battery=low_battery, forced_shutdown=forced_shutdown, charge=charge)
 
 
-def _read_variable(ask: Callable[[str], str], name: str, variable: str) -> str:
+def _read_variable(send: Callable[[str], str], name: str, variable: str) -> str:
     """Return the value, or "" if the UPS does not have the variable."""
-    reply = ask(f"GET VAR {name} {variable}")
+    reply = send(f"GET VAR {name} {variable}")
     if reply.startswith("ERR VAR-NOT-SUPPORTED"):
         return ""
     match = re.fullmatch(f'VAR {re.escape(name)} {re.escape(variable)} "(.*)"', reply, re.IGNORECASE)

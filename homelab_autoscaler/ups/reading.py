@@ -1,4 +1,4 @@
-"""What the operator needs to know about a UPS, and the interface through which it asks."""
+"""The state of a UPS, and the interface for reading it."""
 
 from __future__ import annotations
 

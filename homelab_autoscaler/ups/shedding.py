@@ -47,7 +47,7 @@ def has_lost_ready_machine(snapshot: SlotSnapshot) -> bool:
     return is_ready and not snapshot.is_kubelet_running
 
 
-def wanted_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedRecord | None:
+def desired_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedRecord | None:
     """Return the record that the slot should have now."""
     claim = claim_to_shed(snapshot, settings, operator)
     return record_for(claim) if claim is not None else valid_record(snapshot, operator)

@@ -29,7 +29,7 @@ class ContainerPort(KubeModel):
     protocol: str = "TCP"
 
 
-class Container(KubeModel):
+class SchedulingContainer(KubeModel):
     """A container. An init container with the restart policy `Always` is a sidecar."""
 
     name: str = ""
@@ -47,7 +47,7 @@ class EmptyDir(KubeModel):
     medium: str = ""
 
 
-class Volume(PodVolume):
+class SchedulingVolume(PodVolume):
     """A pod volume, with the sources that hold local data or that the scheduler checks for conflicts."""
 
     empty_dir: EmptyDir | None = None
@@ -58,7 +58,7 @@ class Volume(PodVolume):
     rbd: Present | None = None
 
 
-class Toleration(KubeModel):
+class SchedulingToleration(KubeModel):
     """A toleration. An empty key or effect matches every key or effect."""
 
     key: str = ""
@@ -115,14 +115,14 @@ class SchedulingSpec(KubeModel):
     restart_policy: str = "Always"
     priority: int = 0
     host_network: bool = False
-    containers: tuple[Container, ...] = ()
-    init_containers: tuple[Container, ...] = ()
+    containers: tuple[SchedulingContainer, ...] = ()
+    init_containers: tuple[SchedulingContainer, ...] = ()
     resources: Resources = Resources()
     overhead: dict[str, str] = Field(default_factory=dict)
     node_selector: dict[str, str] = Field(default_factory=dict)
     affinity: Affinity = Affinity()
-    tolerations: tuple[Toleration, ...] = ()
-    volumes: tuple[Volume, ...] = ()
+    tolerations: tuple[SchedulingToleration, ...] = ()
+    volumes: tuple[SchedulingVolume, ...] = ()
     topology_spread_constraints: tuple[SpreadConstraint, ...] = ()
     resource_claims: tuple[Present, ...] = ()
     scheduling_gates: tuple[Present, ...] = ()

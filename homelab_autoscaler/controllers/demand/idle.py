@@ -104,7 +104,7 @@ class IdleReconciler:
                 for pod in seen_pods.values():
                     if pod.state.node_name == candidate.slot.spec.kubernetes_node_name:
                         self.observe(pod)
-            if not candidate.needy:
+            if not candidate.blocking_pods:
                 times = (candidate.due_at, candidate.blocked_until)
                 delays += [(at - now).total_seconds() for at in times if at is not None and at > now]
         return Result(requeue_after=min(delays))
@@ -191,8 +191,8 @@ def _find_requester(deps: ControllerDependencies, snapshot: SlotSnapshot, *, unc
         usage = Usage(_with_current_pods(deps, view, snapshot.node_name) if uncached else view, snapshot.now)
     except IncompleteListError:
         return _UNKNOWN_PODS
-    needy = usage.find_needy(snapshot.slot, usage.pods_to_evict(snapshot.slot))
-    return needy[0].pod.requester if needy else ""
+    blocking_pods = usage.find_blocking_pods(snapshot.slot, usage.pods_to_evict(snapshot.slot))
+    return blocking_pods[0].pod.requester if blocking_pods else ""
 
 
 def _with_current_pods(deps: ControllerDependencies, view: ClusterView, node_name: str) -> ClusterView:

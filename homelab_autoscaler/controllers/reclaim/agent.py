@@ -69,7 +69,7 @@ class AgentReconciler:
     def _sync_agent(self, node: CoreNode, slot: Node | None, patterns: Sequence[str]) -> AgentProblem | None:
         """Write the node's label and ConfigMap. Return why the node has no ready agent although it should have one."""
         deps = self._deps
-        # The operator refuses to eject pods from a protected node, such as a control plane node, so it gets no agent.
+        # The operator does not eject pods from a protected node, such as a control plane node, so it gets no agent.
         protection_reason = deps.protection.removal_reason(node.name, node, slot)
         if not deps.agent_config.sync(node, () if protection_reason else patterns):
             return NOT_INSTALLED

@@ -37,7 +37,7 @@ def new_workload_clusters(manager: Manager, deps: ControllerDependencies) -> Wor
 
 
 class _PerClusterLimiter:
-    """Runs at most one reconcile at a time for each kubeconfig Secret. The kill switch does not wait for its turn."""
+    """Runs at most one reconcile at a time for each kubeconfig Secret. The kill switch bypasses this limit."""
 
     def __init__(self, deps: ControllerDependencies, clusters: WorkloadClusters, inner: Reconciler) -> None:
         self._deps = deps

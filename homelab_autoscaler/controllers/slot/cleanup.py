@@ -60,7 +60,7 @@ def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot)
 
 
 def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Delete Jobs that someone else has suspended or unsuspended."""
+    """Delete Jobs that a user or another controller has suspended or unsuspended."""
     if snapshot.is_reclaimed:
         return CONTINUE  # The reclaim controller deletes all Jobs of the slot.
     return stop_and_requeue(deps, snapshot) if tampering.delete_tampered_jobs(deps, snapshot) else CONTINUE
@@ -91,7 +91,7 @@ def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
 
 
 def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record when someone else's lock without a usable expiry was first seen, so that it can expire from that time.
+    """Record when another process's lock without a usable expiry was first seen. Its timeout starts then.
 
     Also publish a warning if the lock is unreadable.
     """
@@ -155,7 +155,7 @@ def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     """Undo the drain of a machine that was claimed again before its shutdown Job was created."""
     lock = read_lock(snapshot.slot)
     if lock is None or lock.kind != LockKind.SCALE_DOWN or not deps.locks.can_take(lock):
-        return CONTINUE  # No shutdown has begun, or someone else holds its lock.
+        return CONTINUE  # No shutdown has begun, or another process holds its lock.
     if not _is_drain_obsolete(snapshot):
         return CONTINUE
     rollback.abort(deps, snapshot)
@@ -165,12 +165,12 @@ def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 
 
 def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Remove a leftover lock when no operation is running. If someone else holds the lock, wait until it expires."""
+    """Remove a leftover lock when no operation is running. Wait until another process's lock expires."""
     claim, settle_until = snapshot.owning_claim, snapshot.settle_until()
     result = StepResult(requeue_at=settle_until)
     conflict = deps.locks.conflict(snapshot.slot)
     if conflict is not None and has_drain_changes(snapshot.node) and _is_drain_obsolete(snapshot):
-        # Someone else's lock prevents `abort_obsolete_drain`, so report why the node stays drained.
+        # Another process's lock prevents `abort_obsolete_drain`, so report why the node stays drained.
         result |= StepResult(conditions=(conditions.locked(conflict),))
     # A machine with a ready claim has no operation in progress, even if its last shutdown ended very recently.
     has_ready_claim = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY

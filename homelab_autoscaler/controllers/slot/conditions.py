@@ -300,7 +300,7 @@ def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
 
 
 def is_abandoned(slot: Node) -> bool:
-    """Return whether a user told the operator to stop waiting until the machine is off (the `abandon` annotation)."""
+    """Return whether a user has set the `abandon` annotation, which ends the wait until the machine is off."""
     return slot.metadata.annotations.get(names.ANNOTATION_ABANDON) == slot.uid
 
 

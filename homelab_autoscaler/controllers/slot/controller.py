@@ -76,7 +76,7 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     # Finish what earlier operations have left behind.
     operations.resolve_stopped_job,
     operations.resume_suspended_jobs,
-    operations.cancel_unwanted_startup,
+    operations.cancel_obsolete_startup,
     operations.record_finished_job,
     pending_shutdown.give_up_if_unconfirmed,
     # Start or continue the operation that is due.

@@ -194,7 +194,7 @@ class _Prediction:
         self._recheck(deps.after_retry_interval(now))  # Pods do not trigger a reconcile of the slot.
         view = deps.workloads.view()
         for candidate in plan_releases(view, deps.protection, deps.settings, now) if view else ():
-            if candidate.claim.uid == claim.uid and not candidate.needy and not candidate.blocker:
+            if candidate.claim.uid == claim.uid and not candidate.blocking_pods and not candidate.blocker:
                 self._release(claim, Reason.IDLE, "no pod needs the machine")
                 if now < candidate.due_at:
                     self._note_delay("the machine has to be idle for wakeOnDemand.idleTimeout", None)

@@ -21,7 +21,7 @@ from homelab_autoscaler.lifecycle import handover
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
-from homelab_autoscaler.ups.shedding import wanted_record
+from homelab_autoscaler.ups.shedding import desired_record
 
 if TYPE_CHECKING:
     from homelab_autoscaler.claim.create import ClaimRequest
@@ -43,12 +43,12 @@ def record_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> StepR
 
 def _annotation_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:
     operator = RunningOperatorState(deps)
-    claim, shed = handover.find_manual_request(snapshot, operator), wanted_record(snapshot, deps.settings, operator)
-    wanted = {
+    claim, shed = handover.find_manual_request(snapshot, operator), desired_record(snapshot, deps.settings, operator)
+    desired = {
         names.ANNOTATION_MANUAL_REQUEST: claim.uid if claim else None,
         names.ANNOTATION_SHED_CLAIM: shed.serialize() if shed else None,
     }
-    return {key: value for key, value in wanted.items() if snapshot.slot.metadata.annotations.get(key) != value}
+    return {key: value for key, value in desired.items() if snapshot.slot.metadata.annotations.get(key) != value}
 
 
 def renew_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

@@ -1,8 +1,6 @@
 """The steps that start, resume and end a startup or a shutdown, by triggering the state machine in `lifecycle/fsm.py`.
 
-Each step returns a `StepResult`. `CONTINUE` goes on to the next step, `STOP` skips the remaining steps, and
-`stop_and_requeue` also reconciles the slot again shortly. `monitor=True` hands the slot to the Job monitor. `a | b`
-merges two results: the earlier requeue time wins, the conditions add up, and the result stops if either does.
+Each step returns a `StepResult`, which is defined in `result.py`.
 """
 
 from __future__ import annotations
@@ -56,7 +54,7 @@ def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     operation = next_event(snapshot.decision_input())
     if operation is None:
         return CONTINUE
-    # If the API server refused to create the last Job's pod, keep reporting that until a new Job has a pod.
+    # If the API server denied the last Job's pod, keep reporting that until a new Job has a pod.
     deps.denials.keep_pod_denial()
     return _trigger(deps, TransitionContext(deps, snapshot), operation) | STOP
 
@@ -94,7 +92,7 @@ def resolve_stopped_job(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     return stop_and_requeue(deps, snapshot) if watch.resolve_stopped_job(deps, snapshot) else CONTINUE
 
 
-def cancel_unwanted_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+def cancel_obsolete_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Delete the running startup Job of a claim that no longer wants its machine."""
     if deps.startup_canceller.step(snapshot):
         return stop_and_requeue(deps, snapshot)

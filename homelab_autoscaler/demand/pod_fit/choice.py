@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.index import NodeSet
     from homelab_autoscaler.demand.pod_fit.needs import Needs
-    from homelab_autoscaler.demand.pod_fit.packing import Machine, Packing
+    from homelab_autoscaler.demand.pod_fit.packing import MachineOption, Packing
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 _MAX_LISTED_MACHINES: Final = 4
@@ -61,7 +61,7 @@ class Choice:
 
 def choose_machines(
     pods: Sequence[PendingPod],
-    machines: Sequence[Machine],
+    machines: Sequence[MachineOption],
     limits: Mapping[str, int],
     other_nodes: Sequence[Room] = (),
     *,
@@ -109,9 +109,9 @@ def choose_machines(
 
 
 class _Fleet:
-    """Answers which machines a pod may use. The machines come first in the index, and then the other nodes."""
+    """Determines which machines a pod may use. The machines come first in the index, and then the other nodes."""
 
-    def __init__(self, machines: Sequence[Machine], other_nodes: Sequence[Room]) -> None:
+    def __init__(self, machines: Sequence[MachineOption], other_nodes: Sequence[Room]) -> None:
         self._largest = {name: max([1, *(m.room.free.get(name, 0) for m in machines)]) for name in ("cpu", "memory")}
         by_cost = sorted(machines, key=lambda machine: machine.cost)
         keys = [(-self.size_of(machine.room.free.items()), machine.cost, machine.name) for machine in by_cost]
@@ -135,7 +135,7 @@ class _Fleet:
         """Return CPU and memory as fractions of the largest machine, added together."""
         return sum(amount / self._largest[name] for name, amount in amounts if name in self._largest)
 
-    def tied_machine(self, entry: PendingPod) -> Machine | None:
+    def tied_machine(self, entry: PendingPod) -> MachineOption | None:
         """Return the only node that the pod's selectors, volumes, devices and annotation allow, if it is a machine."""
         devices = [(name, 1) for name, _ in entry.needs.requests if "/" in name]
         nodes = self.index.selected(entry.needs.rules) & self.index.with_free(devices)

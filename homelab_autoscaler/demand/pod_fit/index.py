@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator, Sequence
 
     from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.needs import Needs, Toleration
+    from homelab_autoscaler.demand.pod_fit.needs import Needs, TaintToleration
     from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Requirement
 
 NodeSet: TypeAlias = int
@@ -98,7 +98,7 @@ class RoomIndex:
         accepted = union(nodes for value, nodes in by_value.items() if requirement.accepts(value))
         return accepted | (self._all & ~labelled if requirement.accepts(None) else 0)
 
-    def _find_tolerated(self, tolerations: tuple[Toleration, ...]) -> NodeSet:
+    def _find_tolerated(self, tolerations: tuple[TaintToleration, ...]) -> NodeSet:
         return union(
             nodes
             for taints, nodes in self._by_taints.items()

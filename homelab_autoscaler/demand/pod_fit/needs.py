@@ -14,13 +14,13 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from homelab_api.core import Taint
-    from homelab_api.core.scheduling import Container, ContainerAllocation, SchedulingSpec, SchedulingStatus
+    from homelab_api.core.scheduling import ContainerAllocation, SchedulingContainer, SchedulingSpec, SchedulingStatus
     from homelab_api.core.storage import Resources
 
 _ALL_ADDRESSES: Final = "0.0.0.0"  # noqa: S104 - only compared
 
 
-class Toleration(NamedTuple):
+class TaintToleration(NamedTuple):
     """A toleration. An empty key or effect matches every key or effect, and the value None matches every value."""
 
     key: str
@@ -85,7 +85,7 @@ class Needs(NamedTuple):
 
     requests: tuple[tuple[str, int], ...] = ()
     rules: tuple[NodeRule, ...] = ()
-    tolerations: tuple[Toleration, ...] = ()
+    tolerations: tuple[TaintToleration, ...] = ()
     host_ports: tuple[HostPort, ...] = ()
     anti_affinity: tuple[AntiAffinity, ...] = ()
     unmodelled: str = ""
@@ -108,7 +108,7 @@ def read_needs(spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
         requests=_pod_requests(spec, status),
         rules=tuple(rules),
         tolerations=tuple(
-            Toleration(entry.key, entry.value if entry.operator in {"", "Equal"} else None, entry.effect)
+            TaintToleration(entry.key, entry.value if entry.operator in {"", "Equal"} else None, entry.effect)
             for entry in spec.tolerations
         ),
         host_ports=tuple(
@@ -148,7 +148,7 @@ def _parse_all(quantities: Mapping[str, str]) -> Counter[str]:
     return Counter({name: _thousandths(text) for name, text in quantities.items()})
 
 
-def _is_sidecar(init_container: Container) -> bool:
+def _is_sidecar(init_container: SchedulingContainer) -> bool:
     return init_container.restart_policy == "Always"
 
 

@@ -33,7 +33,7 @@ _MAX_STEPS_PER_SET: Final = 1000
 
 
 @dataclass(frozen=True, slots=True)
-class Machine:
+class MachineOption:
     """A machine that pending pods may use.
 
     Attributes:
@@ -94,7 +94,7 @@ class Packer:
     """Chooses machines within the limits of their pools. `cost_ranks[i]` is 0 if machine i is the cheapest."""
 
     def __init__(
-        self, machines: Sequence[Machine], cost_ranks: Sequence[int], index: RoomIndex, limits: Mapping[str, int]
+        self, machines: Sequence[MachineOption], cost_ranks: Sequence[int], index: RoomIndex, limits: Mapping[str, int]
     ) -> None:
         self._machines = machines
         self._cost_ranks = cost_ranks

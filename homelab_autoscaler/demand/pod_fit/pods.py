@@ -38,7 +38,7 @@ _NO_FIELDS: Final[set[str]] = set()
 
 
 class PodState(NamedTuple):
-    """Where a pod is in its life.
+    """The parts of a pod's state that wake on demand reads.
 
     Attributes:
         node_name: The node that the pod is bound to, or "".

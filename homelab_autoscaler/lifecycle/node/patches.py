@@ -320,8 +320,8 @@ def own_removals(node: CoreNode, patch: JsonObject, own_taints: Collection[tuple
     if not requested.get("unschedulable", True) and is_cordoned_by_operator(node):
         spec["unschedulable"] = None
     if "taints" in requested:
-        wanted = {taint["key"] for taint in requested["taints"]}
-        kept = [taint for taint in node.spec.taints if taint.key in wanted or not is_own(taint)]
+        desired = {taint["key"] for taint in requested["taints"]}
+        kept = [taint for taint in node.spec.taints if taint.key in desired or not is_own(taint)]
         if kept != node.spec.taints:
             spec["taints"] = [taint.to_json() for taint in kept]
     return _without_empty({"metadata": _without_empty(metadata), "spec": spec})

@@ -93,7 +93,7 @@ def check(
     start = _exclude_pauses(snapshot, start)
     node = snapshot.node
     extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
-    if node is None or _is_silent_since_power_request(node, claim):
+    if node is None or _has_no_heartbeat_since_power_request(node, claim):
         return _wait_for_registration(deps, snapshot, claim, start, extra_seconds)
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
@@ -177,7 +177,7 @@ def _reused_node_due_at(
     return start.power_requested_at + _registration_timeout(deps, snapshot, extra_seconds)
 
 
-def _is_silent_since_power_request(node: CoreNode, claim: NodeClaim) -> bool:
+def _has_no_heartbeat_since_power_request(node: CoreNode, claim: NodeClaim) -> bool:
     """Return whether a kept Node has had no heartbeat since before this boot, which counts as not registered."""
     ready, requested_at = node.condition("Ready"), claim.status.power_requested_at
     if ready is None or ready.status != "Unknown" or ready.last_transition_time is None or requested_at is None:

@@ -24,11 +24,11 @@ from homelab_autoscaler.power.driver import (
     ConnectError,
     CredentialsError,
     DeviceState,
+    DeviceUnavailableError,
     Driver,
     DriverContext,
     NotSupportedError,
     PowerError,
-    UnavailableError,
     UnconfirmedError,
 )
 
@@ -253,6 +253,6 @@ def _completion_error(code: int, detail: str, *, is_read: bool) -> PowerError:
     if code == _INSUFFICIENT_PRIVILEGE:
         return CredentialsError(f"the BMC user may not control power ({detail}). Give it the Operator role")
     if code in _BUSY_CODES | _UNCLEAR_CODES or (is_read and code == _UNSPECIFIED_ERROR):
-        error_class = UnavailableError if code in _UNCLEAR_CODES and not is_read else BusyError
+        error_class = DeviceUnavailableError if code in _UNCLEAR_CODES and not is_read else BusyError
         return error_class(f"the BMC is busy ({detail}). Increase timeoutSeconds, or restart the BMC")
     return CommandRejectedError(f"the BMC rejected the command ({detail})")

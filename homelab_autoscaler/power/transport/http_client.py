@@ -25,8 +25,8 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceUnavailableError,
     PowerError,
-    UnavailableError,
     UnconfirmedError,
 )
 from homelab_autoscaler.power.redaction import Redactor
@@ -397,7 +397,7 @@ def _error_class(status: int, *, command: bool) -> type[PowerError]:
     if status in _BUSY_STATUSES:
         return BusyError
     if status in _UNAVAILABLE_STATUSES:
-        return UnavailableError if command else BusyError
+        return DeviceUnavailableError if command else BusyError
     if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
         return UnconfirmedError if command else BusyError
     return UnconfirmedError if command and status < HTTPStatus.BAD_REQUEST else CommandRejectedError

@@ -90,8 +90,8 @@ OPT_IN_MUTATIONS = {
         tuple(guard for guard in lists.STARTUP_GUARDS if guard is not startup_guards.power_cut),
         (3,),
     ),
-    "U3": (next_claim, "wanted_record", lambda *_: None, (3, 0)),
-    "W1": (usage.Usage, "find_needy", lambda *_: [], (1, 2)),
+    "U3": (next_claim, "desired_record", lambda *_: None, (3, 0)),
+    "W1": (usage.Usage, "find_blocking_pods", lambda *_: [], (1, 2)),
     "W3": (plan, "_pool_blocker", lambda _: "", (22, 44)),
 }
 """By the guarantee that it violates: the attribute to replace, its new value, and the seeds that detect it."""

@@ -321,7 +321,7 @@ def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, reject
         (0xFF, 0, "read", "BusyError: ", [(0, 1)]),  # https://github.com/openbmc/openbmc/issues/1810
         (0xD5, 0, "power_on", "BusyError: ", [(0, 2, 1)]),  # https://github.com/bmc-toolbox/bmclib/issues/382
         (0xD2, 0, "power_on", "BusyError: initialization", [(0, 2, 1)]),
-        (0xC3, 0, "power_on", "UnavailableError: ", [(0, 2, 1)]),
+        (0xC3, 0, "power_on", "DeviceUnavailableError: ", [(0, 2, 1)]),
         (0xD4, 0, "read", "CredentialsError: Operator role", [(0, 1)]),
         (0xFF, 0, "power_on", "CommandRejectedError: (Unspecified)", [(0, 2, 1)]),
     ],

@@ -222,7 +222,7 @@ def _ignore_competing_claims(patch):
 
 def _allow_concurrent_operations(patch):
     _override_input(other_job_unfinished=False, unrecorded_operation=None)(patch)
-    _remove_power_step(operations.cancel_unwanted_startup)(patch)
+    _remove_power_step(operations.cancel_obsolete_startup)(patch)
 
 
 def _use_per_leader_job_names(patch):
@@ -379,7 +379,7 @@ MUTATIONS = {
         _allow_concurrent_operations, OFF, intents=1, faults=1, expected_violation="while Job a-startup runs"
     ),
     "a startup that is no longer requested is cancelled": Mutation(
-        _remove_power_step(operations.cancel_unwanted_startup),
+        _remove_power_step(operations.cancel_obsolete_startup),
         OFF,
         intents=1,
         faults=1,

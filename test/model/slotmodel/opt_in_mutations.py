@@ -51,7 +51,7 @@ OPT_IN_MUTATIONS = {
         expected_violation="the owner has the machine",
     ),
     "a manual claim is recorded before it is shed": Mutation(
-        override(next_claim, "wanted_record", lambda *_: None),
+        override(next_claim, "desired_record", lambda *_: None),
         LOW_BATTERY,
         intents=1,
         faults=0,

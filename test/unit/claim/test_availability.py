@@ -1,7 +1,7 @@
 """Reasons why a slot cannot be claimed."""
 
 from homelab_api import names
-from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
+from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 
 
 def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings):
@@ -12,10 +12,21 @@ def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings)
     unreachable = make.node("Unknown", "NodeStatusUnknown")
     gone = make.claim(phase="failed", reason="MachineGone", committed=True)
     assert causes(claims=[gone], jobs=[make.job("startup", "Complete")], node=unreachable) == []
-    assert causes(claims=[gone], node=make.node("Unknown", "NodeStatusNeverUpdated")) == ["owed"]
-    assert causes(make.slot(metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: "{}"}})) == ["owed"]
-    assert causes(make.slot(metadata={"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: "{}"}})) == ["power test"]
-    assert causes(make.slot(metadata={"deletionTimestamp": make.now}, spec={"paused": True})) == ["leaving", "paused"]
-    assert causes(claims=[make.claim()], reclaimed=True, same_node_slots=["b"]) == ["held", "claimed", "shared-node"]
-    assert causes(jobs=[make.job()], node=make.node()) == ["on", "job"]
-    assert causes(node=make.node("False")) == ["speaks"]
+    assert causes(claims=[gone], node=make.node("Unknown", "NodeStatusNeverUpdated")) == [ObstacleKind.SHUTDOWN_PENDING]
+    assert causes(make.slot(metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: "{}"}})) == [
+        ObstacleKind.SHUTDOWN_PENDING
+    ]
+    assert causes(make.slot(metadata={"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: "{}"}})) == [
+        ObstacleKind.POWER_CYCLE_TEST
+    ]
+    assert causes(make.slot(metadata={"deletionTimestamp": make.now}, spec={"paused": True})) == [
+        ObstacleKind.DELETING,
+        ObstacleKind.PAUSED,
+    ]
+    assert causes(claims=[make.claim()], reclaimed=True, same_node_slots=["b"]) == [
+        ObstacleKind.RECLAIMED,
+        ObstacleKind.CLAIMED,
+        ObstacleKind.SHARED_NODE,
+    ]
+    assert causes(jobs=[make.job()], node=make.node()) == [ObstacleKind.ON, ObstacleKind.JOB_RUNNING]
+    assert causes(node=make.node("False")) == [ObstacleKind.KUBELET_ALIVE]

@@ -15,11 +15,11 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     DeviceState,
+    DeviceUnavailableError,
     Driver,
     DriverContext,
     ExitCode,
     StoppedError,
-    UnavailableError,
     UnconfirmedError,
 )
 from homelab_autoscaler.power.request import NOTHING_SENT_CODES, Action, DriverStep, PowerRequest
@@ -28,7 +28,7 @@ ON, OFF = DeviceState.ON, DeviceState.OFF
 RESULT_OF = {DeviceState.POWERING_ON: ON, DeviceState.POWERING_OFF: OFF}
 TIMEOUT, RETRY_AFTER, SLOW_ANSWER = 600, 7.0, 25.0
 READ_FAULTS = [None, None, "wrong", "unknown", "slow", BusyError, ConnectError, ValueError]
-UNKNOWN_RESULTS = [UnconfirmedError, UnavailableError, ValueError]
+UNKNOWN_RESULTS = [UnconfirmedError, DeviceUnavailableError, ValueError]
 REFUSALS = [BusyError, CommandRejectedError]
 
 
