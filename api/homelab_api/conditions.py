@@ -45,6 +45,11 @@ def sanitize_message(text: str, limit: int = MAX_MESSAGE_LENGTH) -> str:
     return line if len(line) <= limit else f"{line[: limit - 1]}…"
 
 
+def find_condition(conditions: Iterable[Condition], condition_type: str) -> Condition | None:
+    """Return the condition of the given type, or None."""
+    return next((entry for entry in conditions if entry.type == condition_type), None)
+
+
 def merge_conditions(current: Sequence[Condition], changes: Iterable[Condition], now: datetime) -> list[Condition]:
     """Return `current` with `changes` merged in by type, keeping the order.
 

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.transitions import can_hand_over
@@ -14,6 +13,7 @@ from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusabl
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
 from homelab_autoscaler.slot.shed_record import ShedRecord
 
 if TYPE_CHECKING:
@@ -104,7 +104,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )
-    if names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations:
+    if is_under_test(slot):
         yield Obstacle(ObstacleKind.POWER_CYCLE_TEST, "a power test is running")
     if slot.spec.paused:
         yield Obstacle(ObstacleKind.PAUSED, "it is paused (spec.paused)")

@@ -13,18 +13,18 @@ from __future__ import annotations
 
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import find_condition, new_condition
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import find_owning_claim
-from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, Result
+from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, Reconciler, Result
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -40,10 +40,6 @@ log = structlog.get_logger(__name__)
 
 _MIN_RETRY_DELAY: Final = 1.0
 """Minimum seconds before retrying a denied reconcile or a condition write that conflicted."""
-
-
-class _Reconciler(Protocol):
-    def reconcile(self, request: Request) -> Result | None: ...
 
 
 class DenialReporter:
@@ -83,7 +79,7 @@ class DenialReporter:
         message = self._denials.summary(key)
         needs_retry = False
         if slot is not None:
-            existing = _find_condition(slot.status.conditions, SlotCondition.REQUEST_DENIED)
+            existing = find_condition(slot.status.conditions, SlotCondition.REQUEST_DENIED)
             change = self._condition_update(existing, oldest, message)
             if change is not None and not self._denials.postpone_status_write(slot):
                 needs_retry = self._write_or_request_retry(partial(self._slot_conditions.set, slot, change))
@@ -148,7 +144,7 @@ class DenialReportingReconciler:
     def __init__(
         self,
         *,
-        inner: _Reconciler,
+        inner: Reconciler,
         controller: str,
         key_for: Callable[[Request], DenialKey],
         denials: ApiDenials,
@@ -179,7 +175,7 @@ class DenialReportingReconciler:
 
     def _run_inner(self, request: Request, key: DenialKey) -> Result:
         try:
-            return self._inner.reconcile(request) or Result()
+            return self._inner.reconcile(request)
         except ApiError as error:
             if not is_persistent_error(error):
                 raise
@@ -233,7 +229,3 @@ def node_denial_key(request: Request) -> DenialKey:
 def slot_denial_key(request: Request) -> DenialKey:
     """Return the key under which a slot's denials are tracked."""
     return DenialKey(request.namespace, request.name)
-
-
-def _find_condition(conditions: list[Condition], condition_type: str) -> Condition | None:
-    return next((entry for entry in conditions if entry.type == condition_type), None)

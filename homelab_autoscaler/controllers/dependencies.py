@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.controllers.api_denials import DenialReporter, DenialReportingReconciler, node_denial_key
 from homelab_autoscaler.controllers.demand.workloads import Workloads
@@ -17,7 +17,7 @@ from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_MACHINE_NODE
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_MACHINE_NODE
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
@@ -25,15 +25,20 @@ from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
+from homelab_autoscaler.slot.device_conflicts import creation_order
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.ups.reading import UpsReader
+
+MIN_REQUEUE_SECONDS: Final = 0.01
+"""The delay for a requeue time that has already passed. A delay of zero would mean "do not requeue"."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -150,6 +155,15 @@ class ControllerDependencies(Dependencies):
         """
         slot = next(iter(self.slots_for_node(request.name)), None)
         return node_denial_key(request) if slot is None else DenialKey(slot.namespace, slot.name)
+
+    def pool_snapshots(self, group: Group) -> list[SlotSnapshot]:
+        """Return the cached snapshots of the pool's slots."""
+        slots = self.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
+        return [snapshot for slot in slots if (snapshot := self.snapshots.read(slot.namespace, slot.name))]
+
+    def oldest_slot_for_node(self, node_name: str) -> Node | None:
+        """Return the slot that manages this Kubernetes Node. If several slots name the Node, that is the oldest."""
+        return min(self.slots_for_node(node_name), key=creation_order, default=None)
 
     def cluster_api_schedules(self, node_name: str) -> list[ScheduledMachine]:
         """Return the ScheduledMachines whose Cluster API machine is this Kubernetes Node."""

@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
-from homelab_api.conditions import Severity, merge_conditions, new_condition, without_conditions
+from homelab_api.conditions import Severity, find_condition, merge_conditions, new_condition, without_conditions
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.controllers.api_denials import group_denial_key
+from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
@@ -39,8 +40,6 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
-_MIN_REQUEUE_DELAY: Final = 0.01
-"""Seconds to wait if the requeue time has already passed."""
 _AUTOSCALER_CONDITIONS: Final = (
     GroupCondition.NO_CAPACITY,
     GroupCondition.AUTOSCALER_CONNECTED,
@@ -78,7 +77,7 @@ class GroupReconciler:
         delay = self._deps.settings.idle_resync
         if active_freeze is not None and active_freeze.until is not None:
             freeze_seconds = (active_freeze.until - now).total_seconds()
-            delay = max(_MIN_REQUEUE_DELAY, min(delay, freeze_seconds))
+            delay = max(MIN_REQUEUE_SECONDS, min(delay, freeze_seconds))
         return Result(requeue_after=delay)
 
     def _counts_as_on(self, slot: Node) -> bool:
@@ -134,7 +133,7 @@ class GroupReconciler:
     def _mass_failure_conditions(self, group: Group, claims: Sequence[NodeClaim]) -> list[Condition]:
         """Return the MassFailure condition, and publish an event when many machines lose their heartbeat together."""
         suspected = detect_mass_failure(claims, self._deps.settings)
-        existing = _find_condition(group, GroupCondition.MASS_FAILURE)
+        existing = find_condition(group.status.conditions, GroupCondition.MASS_FAILURE)
         if suspected is not None:
             message = (
                 f"{suspected.lost_count} of {suspected.ready_count} ready machines lost their heartbeat together, so "
@@ -163,7 +162,7 @@ class GroupReconciler:
 
     def _freeze_conditions(self, group: Group, active_freeze: ActiveFreeze | None) -> list[Condition]:
         """Return the Frozen condition, and publish an event when a freeze starts, changes or ends."""
-        existing = _find_condition(group, GroupCondition.FROZEN)
+        existing = find_condition(group.status.conditions, GroupCondition.FROZEN)
         if active_freeze is not None:
             message = active_freeze.describe("No machine is drained, powered on or powered off, and claims wait")
             frozen = new_condition(GroupCondition.FROZEN, True, active_freeze.cause, message)
@@ -182,7 +181,7 @@ class GroupReconciler:
 
         It covers requests for this Group, and requests that belong to no particular slot (`GLOBAL_KEY`).
         """
-        existing = _find_condition(group, GroupCondition.REQUEST_DENIED)
+        existing = find_condition(group.status.conditions, GroupCondition.REQUEST_DENIED)
         for key in (group_denial_key(group.namespace, group.name), GLOBAL_KEY):
             denials = self._deps.denials.visible_denials(key)
             if denials:
@@ -241,10 +240,6 @@ def write_group_status(deps: ControllerDependencies, group: Group, status: JsonO
     deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
 
 
-def _find_condition(group: Group, condition_type: GroupCondition) -> Condition | None:
-    return next((entry for entry in group.status.conditions if entry.type == condition_type), None)
-
-
 def _ready_condition(group: Group, slots: Sequence[Node], conditions: Sequence[Condition]) -> Condition:
     """Return the Ready condition, which is True if the operator can manage the pool, even if the pool is empty.
 
@@ -267,7 +262,7 @@ def _capacity_conditions(group: Group, slots: Sequence[Node]) -> list[Condition]
     warning = missing_capacity_message(group, slots)
     if warning is not None:
         return [new_condition(GroupCondition.NO_CAPACITY, True, "CapacityMissing", warning)]
-    if _find_condition(group, GroupCondition.NO_CAPACITY) is not None:
+    if find_condition(group.status.conditions, GroupCondition.NO_CAPACITY) is not None:
         return [new_condition(GroupCondition.NO_CAPACITY, False, "CapacityDefined", "")]
     return []
 

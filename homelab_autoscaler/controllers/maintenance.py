@@ -17,7 +17,6 @@ from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import AUTOSCALER
 from homelab_autoscaler.controllers.api_denials import group_denial_key
-from homelab_autoscaler.controllers.slot.maintenance import read_pool
 from homelab_autoscaler.maintenance.plan import is_at_max_size, machine_to_wake, plan_wakes, wake_request
 from homelab_autoscaler.maintenance.record import is_wake
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
@@ -43,7 +42,7 @@ class MaintenanceReconciler:
         group = deps.groups.get(request.name, request.namespace)
         if group is None or group.spec.maintenance is None:
             return Result()
-        snapshots = read_pool(deps, group)
+        snapshots = deps.pool_snapshots(group)
         wakes, now = plan_wakes(snapshots, deps.settings), deps.clock.now()
         if name := machine_to_wake(wakes, now):
             self._wake(group.namespace, name, snapshots)
@@ -79,7 +78,7 @@ def _autoscaler_request(deps: ControllerDependencies, snapshot: SlotSnapshot, *,
         return None
     if calls is None or not calls.is_connected or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
         return None
-    if deps.schedules.objection_to(snapshot, None) or is_at_max_size(read_pool(deps, group)):
+    if deps.schedules.objection_to(snapshot, None) or is_at_max_size(deps.pool_snapshots(group)):
         return None
     has_pods = not deps.evictor.is_empty(snapshot.node_name)
     return ClaimRequest(AUTOSCALER, group.spec.max_node_provision_time) if has_pods else None

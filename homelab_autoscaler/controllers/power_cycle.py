@@ -22,7 +22,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
-from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation, is_under_test
 
 if TYPE_CHECKING:
     from homelab_autoscaler.claim.sources import ClaimSource
@@ -44,7 +44,7 @@ class PowerCycleTestReconciler:
         invalid, the machine is reclaimed or the slot is being deleted.
         """
         snapshot = self._deps.snapshots.read(request.namespace, request.name)
-        if snapshot is None or names.ANNOTATION_POWER_CYCLE_TEST not in snapshot.slot.metadata.annotations:
+        if snapshot is None or not is_under_test(snapshot.slot):
             return Result()
         # The snapshot comes from the cache, so its annotation may be out of date. Read the slot from the API server.
         read_at = self._deps.clock.monotonic()  # Tells `ClaimFactory.create` how old this copy of the slot is.
@@ -59,7 +59,7 @@ class PowerCycleTestReconciler:
                 if not restored:
                     return Result(requeue_after=self._deps.settings.retry_interval)
         patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: None}})
-        if test is None and names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations:
+        if test is None and is_under_test(slot):
             message = f"annotation {names.ANNOTATION_POWER_CYCLE_TEST} had an invalid value, so it was removed"
             self._deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
         return Result()
@@ -87,7 +87,7 @@ class PowerCycleTestReconciler:
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the power cycle test controller."""
-    only_slots_under_test = objects(lambda slot: names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations)
+    only_slots_under_test = objects(is_under_test)
     (
         ControllerBuilder(manager, "power-test")
         .for_(Node, predicate=only_slots_under_test, namespace=deps.options.namespace)

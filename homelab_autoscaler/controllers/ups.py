@@ -11,7 +11,6 @@ from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Group, UpsState, UpsStatus
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.group import write_group_status
-from homelab_autoscaler.controllers.slot.maintenance import read_pool
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
@@ -51,7 +50,7 @@ class UpsReconciler:
             return Result(requeue_after=deps.settings.retry_interval)
         now = deps.clock.now()
         is_on_battery = group.status.ups is not None and group.status.ups.state is UpsState.ON_BATTERY
-        has_lost_machine = is_on_battery and any(map(has_lost_ready_machine, read_pool(deps, group)))
+        has_lost_machine = is_on_battery and any(map(has_lost_ready_machine, deps.pool_snapshots(group)))
         status = next_status(group, result, now, has_lost_machine=has_lost_machine)
         updated = _with_status(group, ups=status)
         changes = ups_conditions(updated, result, find_active_freeze(group, now, dry_run=deps.options.dry_run))

@@ -27,6 +27,7 @@ from homelab_autoscaler.demand.usage import Usage, is_lasting, is_workload
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -211,7 +212,7 @@ def _find_blockers(
         yield freeze.message, freeze.until
     if reason := slot.spec.unsupported_reason or protection.reason(name, node, slot):
         yield reason, None
-    if names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations:
+    if is_under_test(slot):
         yield "a power test is running", None
     is_disabled = annotations.get(names.ANNOTATION_SCALE_DOWN_DISABLED) == "true"
     if is_disabled and names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR not in annotations:

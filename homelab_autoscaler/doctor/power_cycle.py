@@ -20,6 +20,7 @@ from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -71,7 +72,7 @@ def power_cycle_blockers(
 def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
     """Yield the names of the pool's slots that are being tested or are still booting after a test."""
     for other in client.list(Node, slot.namespace).items:
-        if other.group == slot.group and names.ANNOTATION_POWER_CYCLE_TEST in other.metadata.annotations:
+        if other.group == slot.group and is_under_test(other):
             yield other.name
     for claim in client.list(NodeClaim, slot.namespace).items:
         is_starting = claim.active and claim.phase is not ClaimPhase.READY

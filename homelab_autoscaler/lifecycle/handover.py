@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
@@ -22,6 +21,7 @@ from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle.shed_claims import restore_request
+from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -50,7 +50,7 @@ def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> C
     command and Cluster Autoscaler create their own successors.
     """
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
-    is_withheld = slot.deleting or names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations
+    is_withheld = slot.deleting or is_under_test(slot)
     if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
         return None
     if (restored := restore_request(snapshot, operator)) is not None:

@@ -20,6 +20,7 @@ from dataclasses import dataclass, replace
 from datetime import date, datetime, time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from homelab_api.conditions import find_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_api.v2alpha1.energy import (
     ClaimEnergy,
@@ -214,7 +215,7 @@ def possibly_on_since(slot: Node) -> datetime | None:
 
 
 def _condition_true_since(slot: Node, condition_type: SlotCondition) -> datetime | None:
-    current = next((entry for entry in slot.status.conditions if entry.type == condition_type), None)
+    current = find_condition(slot.status.conditions, condition_type)
     return current.last_transition_time if current and current.status == "True" else None
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import find_condition, new_condition
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.runtime import ApiError, NotFoundError
@@ -64,7 +64,7 @@ class AutoscalerCallTracker:
                 return []
             message = "Cluster Autoscaler is connected"
             return [new_condition(GroupCondition.AUTOSCALER_CONNECTED, True, "Connected", message)]
-        previous = next((entry for entry in current if entry.type == GroupCondition.AUTOSCALER_CONNECTED), None)
+        previous = find_condition(current, GroupCondition.AUTOSCALER_CONNECTED)
         # `_last_call` is lost on a restart. The previous condition shows whether an earlier leader was called.
         if self._last_call is None and (previous is None or previous.reason == "NeverCalled"):
             message = (

@@ -13,7 +13,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, Mode
 from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES
+from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT, effective_schedule
 from homelab_autoscaler.schedule.grace import skip_until
@@ -183,7 +183,7 @@ def was_created_for(claim: NodeClaim, scheduled_machine: ScheduledMachine) -> bo
 
 def has_lost_schedule(claim: NodeClaim, schedules: Iterable[ScheduledMachine]) -> bool:
     """Return whether the claim was created for a ScheduledMachine that is not among its slot's `schedules`."""
-    is_scheduled = claim.spec.request.call is SCHEDULE.call and ANNOTATION_MACHINE_UID in claim.metadata.annotations
+    is_scheduled = source_of(claim) is SCHEDULE and ANNOTATION_MACHINE_UID in claim.metadata.annotations
     return is_scheduled and not any(was_created_for(claim, schedule) for schedule in schedules)
 
 

@@ -63,3 +63,8 @@ class PowerCycleTestAnnotation:
     def is_active(self, now: datetime) -> bool:
         """Return whether the test is still running. An `until` beyond the maximum duration counts as ended."""
         return now < self.until <= now + MAX_POWER_CYCLE_TEST_DURATION + _CLOCK_SKEW_ALLOWANCE
+
+
+def is_under_test(slot: Node) -> bool:
+    """Return whether the slot has the annotation. An invalid or expired one counts until the operator removes it."""
+    return names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations

@@ -3,22 +3,16 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode, Job
 from homelab_api.partial import UNKNOWN_NAME
-from homelab_api.v2alpha1 import (
-    ClaimCondition,
-    Group,
-    Node,
-    NodeClaim,
-    NodeReclaim,
-    Reason,
-)
+from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.controllers.claim.active import limit_requeue_to_expiry, pause_in_dry_run, reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
+from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.slot.takeover import replace_finalizer
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
@@ -29,9 +23,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
-
-_MIN_REQUEUE_DELAY: Final = 0.01
-"""Seconds to wait if the requeue time has already passed."""
 
 
 class ClaimReconciler:
@@ -68,7 +59,7 @@ class ClaimReconciler:
             requeue_at = reconcile_finished(deps, snapshot, claim)
         if requeue_at is None:
             return Result(requeue_after=deps.settings.idle_resync)
-        return Result(requeue_after=max(_MIN_REQUEUE_DELAY, (requeue_at - now).total_seconds()))
+        return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (requeue_at - now).total_seconds()))
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:

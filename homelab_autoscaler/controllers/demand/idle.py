@@ -173,8 +173,8 @@ def find_successor(deps: ControllerDependencies, snapshot: SlotSnapshot, /, *, u
         return None
     if snapshot.gate_blocker(node) or is_force_requested(snapshot) or deps.schedules.objection_to(snapshot, None):
         return None
-    is_owners = power_on.current_record(snapshot, deps.settings).state is PowerOnState.BY_OWNER
-    requester = "" if is_owners else _find_requester(deps, snapshot, uncached=uncached)
+    is_on_for_owner = power_on.current_record(snapshot, deps.settings).state is PowerOnState.BY_OWNER
+    requester = "" if is_on_for_owner else _find_requester(deps, snapshot, uncached=uncached)
     return (
         ClaimRequest(WAKE_ON_DEMAND, group.spec.max_node_provision_time, requested_by=requester) if requester else None
     )

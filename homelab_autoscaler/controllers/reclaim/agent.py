@@ -13,9 +13,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, PowerState, SlotCondition
-from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import NOT_INSTALLED, AgentProblem, find_agent_problem, list_agent_pods
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
@@ -51,9 +49,7 @@ class AgentReconciler:
     def reconcile(self, request: Request) -> Result:
         """Update the agent configuration of one node, and report whether its agent is ready."""
         node = self._deps.nodes.get(request.name)
-        node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, request.name)
-        # If several slots name the node, the oldest one counts.
-        slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
+        slot = self._deps.oldest_slot_for_node(request.name)
         if node is None:
             self._report(request.name, slot, configured_by=None, problem=None)
             return Result()

@@ -25,6 +25,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition, ReclaimPhase, ReclaimSource
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
@@ -49,8 +50,6 @@ _POLL_INTERVAL: Final = 0.5
 """Seconds between reconciles during an ejection."""
 _HELD_POLL_INTERVAL: Final = 30.0
 """Seconds between reconciles after the ejection. Pods are not watched, and a new one can tolerate all taints."""
-_MIN_REQUEUE_DELAY: Final = 0.01
-"""Seconds to wait if the requeue time has already passed."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
 """How often an event reminds users that a machine is still reclaimed."""
 
@@ -312,7 +311,7 @@ class ReclaimReconciler:
 
 
 def _seconds_until(time: datetime | None, now: datetime) -> float | None:
-    return None if time is None else max(_MIN_REQUEUE_DELAY, (time - now).total_seconds())
+    return None if time is None else max(MIN_REQUEUE_SECONDS, (time - now).total_seconds())
 
 
 def return_hint(slot_name: str) -> str:

@@ -13,9 +13,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
-from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
 from homelab_autoscaler.runtime import AlreadyExistsError, ControllerBuilder, Manager, MergePatch, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
@@ -51,9 +49,7 @@ class ReclaimRequestReconciler:
         reclaim_request = read_reclaim_request(node)
         if node is None or reclaim_request is None:
             return Result()
-        node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, node.name)
-        # If several slots name the node, the oldest one counts.
-        slot = next((candidate for candidate in node_slots if find_older_slot(candidate, node_slots) is None), None)
+        slot = self._deps.oldest_slot_for_node(node.name)
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if snapshot is None or not snapshot.is_reclaimable:
             # The node has no slot, or neither the slot nor its schedules enable reclaim with `killIfCommands`.

@@ -28,7 +28,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import schedule_denial_key
 from homelab_autoscaler.controllers.mappers import freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
-from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
+from homelab_autoscaler.controllers.slot.conditions import find_config_error
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
@@ -378,11 +378,7 @@ def _is_managed_by_slot(deps: ControllerDependencies, node: CoreNode) -> bool:
 
     That is the case if a slot that names the node is reclaimed or reclaimable.
     """
-    node_slots = deps.slots_for_node(node.name)
-    if any(deps.reclaims.get(slot.name, slot.namespace) for slot in node_slots):
+    if any(deps.reclaims.get(slot.name, slot.namespace) for slot in deps.slots_for_node(node.name)):
         return True
-    return any(
-        is_reclaimable(slot, schedules_for_slot(deps.scheduled_machines, slot))
-        for slot in node_slots
-        if find_older_slot(slot, node_slots) is None  # If several slots name the node, only the oldest counts.
-    )
+    oldest = deps.oldest_slot_for_node(node.name)
+    return oldest is not None and is_reclaimable(oldest, schedules_for_slot(deps.scheduled_machines, oldest))

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import merge_conditions, new_condition, without_conditions
+from homelab_api.conditions import find_condition, merge_conditions, new_condition, without_conditions
 from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import SlotCondition
@@ -262,7 +262,7 @@ def kubelet_alive_condition(snapshot: SlotSnapshot) -> Condition | None:
 
 def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition:
     """Keep the existing message if only its numbers differ, to avoid a status write on every reconcile."""
-    existing = next((entry for entry in snapshot.slot.status.conditions if entry.type == change.type), None)
+    existing = find_condition(snapshot.slot.status.conditions, change.type)
     if existing is None:
         return change
     return change.model_copy(update={"message": wording.stable_message(change.message, existing.message)})

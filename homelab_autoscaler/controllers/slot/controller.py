@@ -19,6 +19,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeObjects, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.slot import (
     cleanup,
     finalizer,
@@ -32,7 +33,7 @@ from homelab_autoscaler.controllers.slot import (
     takeover,
 )
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
-from homelab_autoscaler.controllers.slot.result import CONTINUE, MIN_REQUEUE_SECONDS, StepResult
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node

@@ -18,7 +18,6 @@ from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.active import attempt_number, find_failure
-from homelab_autoscaler.controllers.slot.maintenance import read_pool
 from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
@@ -271,7 +270,7 @@ class _Prediction:
         uninterrupted = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
         if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in uninterrupted):
             return None  # A claim has only just ended. A real run records that first, which postpones the wake.
-        others = [other for other in read_pool(deps, snapshot.group) if other.key != snapshot.key]
+        others = [other for other in deps.pool_snapshots(snapshot.group) if other.key != snapshot.key]
         is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].should_start(snapshot.now)
         return wake_request(snapshot.group) if is_first else None
 

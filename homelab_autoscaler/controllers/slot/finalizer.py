@@ -18,8 +18,8 @@ import structlog
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.slot import cleanup, conditions
-from homelab_autoscaler.controllers.slot.result import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch

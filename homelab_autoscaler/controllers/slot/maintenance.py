@@ -11,7 +11,6 @@ from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.maintenance.conditions import boot_failed_conditions
 from homelab_autoscaler.maintenance.plan import expiry_to_set
@@ -19,7 +18,6 @@ from homelab_autoscaler.maintenance.record import MaintenanceRecord, current_rec
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
@@ -49,9 +47,3 @@ def set_expiry(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
     patch = MergePatch({"metadata": metadata, "spec": {"expiresAt": format_time(expires_at)}})
     deps.client.patch(NodeClaim, claim.name, claim.namespace, patch)
     return stop_and_requeue(deps, snapshot)
-
-
-def read_pool(deps: ControllerDependencies, group: Group) -> list[SlotSnapshot]:
-    """Return the cached snapshots of the pool's slots."""
-    slots = deps.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
-    return [snapshot for slot in slots if (snapshot := deps.snapshots.read(slot.namespace, slot.name))]

@@ -30,6 +30,7 @@ from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.lifecycle.transition import RequeueError
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import AlreadyExistsError
+from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
@@ -146,8 +147,7 @@ def _create_reclaim(deps: ControllerDependencies, slot: Node) -> None:
 def keep_on(deps: ControllerDependencies, ctx: TransitionContext, until: datetime | None) -> StepResult:
     """Create the expiring claim of `manualPowerOn.keepFor`. Until that is possible, the guard keeps the machine on."""
     snapshot, slot = ctx.snapshot, ctx.snapshot.slot
-    is_under_test = names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations
-    if until is None or snapshot.power is PowerState.OFF or is_under_test:
+    if until is None or snapshot.power is PowerState.OFF or is_under_test(slot):
         return CONTINUE
     predecessor_uid = ctx.claim.uid if ctx.claim and ctx.claim.active else ""
     if predecessor_uid and power_on.has_outlived_claim(snapshot, deps.settings):

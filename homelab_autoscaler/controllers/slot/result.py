@@ -40,9 +40,6 @@ class StepResult:
         )
 
 
-MIN_REQUEUE_SECONDS: Final = 0.01
-"""The delay for a requeue time that has already passed. A delay of zero would mean "do not requeue"."""
-
 CONTINUE: Final = StepResult()
 STOP: Final = StepResult(stop=True)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal
 
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import find_condition, new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
@@ -162,6 +162,6 @@ def publish_if_changed(
 
     `reason` is the reason of the event. The condition itself is not written.
     """
-    existing = next((entry for entry in snapshot.slot.status.conditions if entry.type == change.type), None)
+    existing = find_condition(snapshot.slot.status.conditions, change.type)
     if existing is None or existing.message != change.message:
         deps.recorder.event(snapshot.slot, event_type, reason, change.message)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from homelab_api.conditions import merge_conditions, new_condition
+from homelab_api.conditions import find_condition, merge_conditions, new_condition
 from homelab_api.spotschedules.v1alpha1 import (
     READY,
     PrometheusSpotSchedule,
@@ -40,7 +40,7 @@ def invalid_spec(message: str) -> Answer:
 
 def ready_condition(schedule: ShippedSchedule) -> Condition | None:
     """Return the stored Ready condition, or None."""
-    return next((entry for entry in schedule.status.conditions if entry.type == READY), None)
+    return find_condition(schedule.status.conditions, READY)
 
 
 def status_patch(schedule: ShippedSchedule, answer: Answer, now: datetime) -> JsonObject:

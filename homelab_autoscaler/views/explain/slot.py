@@ -12,7 +12,6 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_duration
 from homelab_api.v2alpha1 import (
-    Call,
     ClaimCondition,
     ClaimPhase,
     DisplayStatus,
@@ -23,11 +22,11 @@ from homelab_api.v2alpha1 import (
     SlotCondition,
     UpsState,
 )
-from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.deadlines import cordon_extension_end
 from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
-from homelab_autoscaler.claim.sources import ADOPTION, describe_requester, source_of
+from homelab_autoscaler.claim.ranking import exhaustion_ends_at
+from homelab_autoscaler.claim.sources import ADOPTION, SCHEDULE, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
 from homelab_autoscaler.demand.idle import is_released_when_idle
 from homelab_autoscaler.lifecycle import events
@@ -262,7 +261,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
 def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
     stays_on = "It stays on until its claim is released."
-    if claim is not None and claim.spec.request.call is Call.SCHEDULE:
+    if claim is not None and source_of(claim) is SCHEDULE:
         stays_on = "It stays on until the window of its schedule closes."
     elif claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now):
         stays_on = "It stays on until its claim expires, and the claim is extended while the node is cordoned."
@@ -304,8 +303,7 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
             forces = drain_spec.on_timeout is OnDrainTimeout.FORCE
             outcome = "is powered off even if pods remain" if forces else "stays on while pods remain"
             yield Deadline(until, f"The drain times out, and the machine {outcome} ({limit}).")
-    last_claim = snapshot.slot.status.last_claim
-    backoff_until = exhausted_until(last_claim, settings) if is_exhausted(last_claim, snapshot.now, settings) else None
+    backoff_until = exhaustion_ends_at(snapshot.slot, snapshot.now, settings)
     if backoff_until and (claim is None or claim.phase is not ClaimPhase.READY):
         yield Deadline(backoff_until, "The backoff after its failed boots ends, and it is offered for claims again.")
 
