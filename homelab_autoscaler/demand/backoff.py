@@ -193,7 +193,7 @@ def _adjust_outcomes(
 
 
 def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
-    """Convert the outcomes to backoffs. They start now, so that the time for which the machine was on does not count."""
+    """Convert the outcomes to backoffs. They start now, so that the time while the machine was on does not count."""
     longest = timedelta(seconds=settings.wake_backoff_max)
     backoffs = {key: entry for key, entry in record.backoffs.items() if abs(entry.until - now) <= longest}
 
