@@ -40,7 +40,7 @@ _FIXES: Final = {
     "is in a frozen pool": "Run `homelab-autoscaler unfreeze POOL`",
     "is in backoff": "Find out why those pods did not run. To skip the wait, claim the machine",
     "is already on": "Fix what the scheduler reports",
-    "is (outside the windows|unavailable|cordoned|not responding)|has (its kill switch|an invalid|just failed)": (
+    "is (outside the windows|blocked by its|unavailable|cordoned|not responding)|has (an invalid|just failed)": (
         "For the fix, run `{explain}`"
     ),
 }

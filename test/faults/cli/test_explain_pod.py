@@ -72,6 +72,14 @@ def test_machine_that_is_not_woken_has_a_reason_and_a_fix(cluster, cli, pool, po
     assert fix in machine["fix"]
 
 
+def test_machine_with_a_kill_switch_has_a_fix(cluster, cli):
+    cluster.apply_schedule(mode="OnDemand", killSwitch=True)
+    create_pod(cluster)
+    assert "m is blocked by its kill switch. For the fix, run `homelab-autoscaler explain m`." in cli(
+        "explain", "pod/app"
+    )
+
+
 def test_pod_that_bypasses_the_scheduler_gets_advice(cluster, cli):
     create_pod(cluster, nodeName="node-m")
     assert "A pod with spec.nodeName wakes no machine. Use a node selector" in cli("explain", "pod/app")
