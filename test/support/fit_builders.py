@@ -3,7 +3,7 @@
 from decimal import Decimal
 
 from homelab_autoscaler.demand.pod_fit.choice import PendingPod
-from homelab_autoscaler.demand.pod_fit.packing import Machine
+from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import make_room
 
@@ -28,4 +28,4 @@ def pending(name="app", *, excluded=None, **spec):
 def machine(name, cpu=4, memory="64Gi", cost=0, pool="lab", labels=None, resources=None, **fields):
     allocatable = {"cpu": str(cpu), "memory": memory, "pods": "110", **(resources or {})}
     room = make_room(name, {HOSTNAME: name, **(labels or {})}, [], allocatable)
-    return Machine(name, pool, room, Decimal(cost), **fields)
+    return MachineOption(name, pool, room, Decimal(cost), **fields)
