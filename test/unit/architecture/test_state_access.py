@@ -15,7 +15,6 @@ import pytest
 DECISION_PACKAGES = (
     "phase",
     "slot",
-    "energy",
     "claim",
     "lifecycle",
     "controllers",
