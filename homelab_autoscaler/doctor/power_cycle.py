@@ -141,9 +141,9 @@ def shutdown_steps(
     return [PowerCycleStep(title, max(0.0, (at - released_at).total_seconds())) for title, at in milestones if at]
 
 
-def _job_status(claim: NodeClaim, jobs: Sequence[Job], wanted_type: str) -> JobStatus:
+def _job_status(claim: NodeClaim, jobs: Sequence[Job], expected_type: str) -> JobStatus:
     """Return the status of the claim's Job of this type, or an empty status if it has none."""
-    matching = (job.status for job in jobs if job_type(job) == wanted_type and is_requested_by(job, claim.uid))
+    matching = (job.status for job in jobs if job_type(job) == expected_type and is_requested_by(job, claim.uid))
     return next(matching, JobStatus())
 
 

@@ -248,7 +248,7 @@ def _starting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
     claim = snapshot.owning_claim
     if claim is None or not claim.is_starting_up:
         return None
-    return None if snapshot.identity.wrong_machine_message or snapshot.namespace_conflict else claim
+    return None if snapshot.is_foreign_node else claim
 
 
 def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:

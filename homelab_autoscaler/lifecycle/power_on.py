@@ -17,7 +17,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
 from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, STARTUP_FAILURES, end_reason
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import has_emergency_measure, is_force_requested
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -85,7 +85,7 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     node = snapshot.node
     if node is None or not snapshot.is_kubelet_running:
         return False
-    if snapshot.identity.wrong_machine_message or snapshot.namespace_conflict:
+    if snapshot.is_foreign_node:
         return False
     return _boot(node) != record.boot or (
         record.ready_changed_at != "" and _ready_changed_at(node, "True") not in {"", record.ready_changed_at}
@@ -210,7 +210,7 @@ def _now(snapshot: SlotSnapshot) -> datetime:
 
 def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
-    if record.state is PowerOnState.BY_USER and has_emergency_measure(snapshot):
+    if record.state is PowerOnState.BY_USER and is_kill_switch_on(snapshot):
         return True
     claim = snapshot.owning_claim
     if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
@@ -226,7 +226,7 @@ def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bo
     reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
     has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
     is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
-    return reason in POWER_OFF_REASONS or is_time_up or has_emergency_measure(snapshot) or is_force_requested(snapshot)
+    return reason in POWER_OFF_REASONS or is_time_up or is_kill_switch_on(snapshot) or is_force_requested(snapshot)
 
 
 def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:

@@ -8,7 +8,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SOURCES, source_of
 from homelab_autoscaler.claim.transitions import demands_power_off
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import has_emergency_measure
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
 from homelab_autoscaler.slot.shed_record import ShedRecord
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def valid_record(snapshot: SlotSnapshot, operator: OperatorState) -> ShedRecord 
         return None
     if record.expires_at is not None and snapshot.now >= record.expires_at:
         return None
-    if snapshot.is_reclaimed or has_emergency_measure(snapshot):
+    if snapshot.is_reclaimed or is_kill_switch_on(snapshot):
         return None
     if claim is not None and (claim.wants_machine or demands_power_off(claim)):
         return None

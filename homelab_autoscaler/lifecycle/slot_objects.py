@@ -170,6 +170,11 @@ class SlotObjects:
         namespace = foreign_namespace(self.node, self.slot)
         return f'"{self.node_name}" belongs to a slot in namespace "{namespace}"' if namespace else ""
 
+    @property
+    def is_foreign_node(self) -> bool:
+        """Whether the Node is another slot's machine, or belongs to a slot in another namespace."""
+        return bool(self.identity.wrong_machine_message or self.namespace_conflict)
+
     @cached_property
     def is_kubelet_running(self) -> bool:
         """Whether the kubelet appears to be running: it reports Ready or NotReady, or renews its Lease.

@@ -161,8 +161,10 @@ class CachedScheduleLookup:
         if schedule is None:
             return ""
         state = self._states.get(schedule, snapshot.now)
-        is_held = state.awaits_first_answer and claim is not None and is_started(claim)
-        is_closed = not state.enabled or (state.calendar is not None and not state.in_window and not is_held)
+        is_waiting_for_answer = state.awaits_first_answer and claim is not None and is_started(claim)
+        is_closed = not state.enabled or (
+            state.calendar is not None and not state.in_window and not is_waiting_for_answer
+        )
         is_exempt = claim is not None and ignores_schedule(claim)
         return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
 

@@ -49,7 +49,7 @@ Term: TypeAlias = tuple[Requirement, ...]
 
 
 class NodeRule(NamedTuple):
-    """Restricts a pod to the nodes that match any of the terms. `reason` tells a user why another node is rejected."""
+    """Restricts a pod to the nodes that match any of the terms. `reason` explains why another node is rejected."""
 
     reason: str
     terms: tuple[Term, ...]

@@ -21,7 +21,7 @@ from homelab_autoscaler.lifecycle.guards.base import (
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import has_emergency_measure, is_force_requested
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.power_on_record import PowerOnState
@@ -99,7 +99,7 @@ def recovering(inputs: GuardInput) -> Blocked | None:
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     if snapshot.power_cut is None or snapshot.power_cut.state is not UpsState.RECOVERING or snapshot.slot.deleting:
         return None
-    if (claim and demands_power_off(claim)) or has_emergency_measure(snapshot) or is_force_requested(snapshot):
+    if (claim and demands_power_off(claim)) or is_kill_switch_on(snapshot) or is_force_requested(snapshot):
         return None
     message = "mains power is back, so the machine is not powered off before its pool resumes"
     return Blocked(POWER_CUT, message, effect=Effect.CANCEL)

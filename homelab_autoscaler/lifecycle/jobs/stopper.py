@@ -37,7 +37,7 @@ class JobStopper:
     def stop(self, snapshot: SlotSnapshot, job: Job) -> None:
         """Delete the Job and its pod, and collect the evidence of whether it ran."""
         self._pods.observe(job)
-        with self._lock:  # Before the delete, so that no other controller takes the Job for lost.
+        with self._lock:  # Before the delete, so that no other controller treats the Job as lost.
             self._stopped[snapshot.key] = StoppedJob(job, snapshot.now)
         try:
             self._jobs.delete(job)

@@ -231,7 +231,7 @@ def _checksum(taint: Taint) -> int:
 
 def slot_node(snapshot: SlotSnapshot) -> CoreNode | None:
     """Return the slot's Node, unless it belongs to another slot."""
-    return None if snapshot.identity.wrong_machine_message or snapshot.namespace_conflict else snapshot.node
+    return None if snapshot.is_foreign_node else snapshot.node
 
 
 def _was_restored(node: CoreNode) -> bool:

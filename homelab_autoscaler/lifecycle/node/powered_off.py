@@ -1,6 +1,6 @@
 """Marks a kept Node while its machine is asleep or off. `retention` decides which Nodes are kept.
 
-- The `Suspended` condition tells a Node that the operator powered off from a failed one.
+- The `Suspended` condition distinguishes a Node that the operator powered off from a Node that has failed.
 - Cluster Autoscaler stops scaling if too many Nodes are unready. It leaves out Nodes that have its deletion taint, and
   since 1.36 also those with the `Suspended` condition. The operator sets that taint so that older releases work too.
 
@@ -36,7 +36,7 @@ def is_suspended(node: CoreNode | None) -> bool:
 
 
 def update_kept_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
-    """Update the taint and the condition if the machine has gone off or come back.
+    """Update the taint and the condition if the machine has powered off or is running again.
 
     Both stay until the kubelet runs, even if the machine is requested in the meantime. The condition requires a
     successful shutdown Job, so that a crashed machine does not look powered off.

@@ -111,8 +111,8 @@ class NodeRetention:
         self._volumes_listed_at = float("-inf")
 
     def may_delete(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
-        """Return whether the Node may be deleted, given that its machine is off. Every deletion must ask this."""
-        if not _is_own_node(snapshot) or _configured_reason(snapshot) is not None:
+        """Return whether the Node may be deleted, given that its machine is off. Call this before every deletion."""
+        if snapshot.is_foreign_node or _configured_reason(snapshot) is not None:
             return False
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
@@ -125,7 +125,7 @@ class NodeRetention:
         """
         stored = finding = _stored_finding(snapshot.slot)
         node = snapshot.node
-        if node is not None and _is_own_node(snapshot) and not snapshot.shutdown_record.in_progress:
+        if node is not None and not snapshot.is_foreign_node and not snapshot.shutdown_record.in_progress:
             if snapshot.power is PowerState.ON:
                 current = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
                 stored = finding = current if _replaces(current, stored, snapshot) else stored
@@ -242,10 +242,6 @@ def _replaces(current: StorageFinding | None, stored: StorageFinding | None, sna
     claim = snapshot.owning_claim
     ready_at = claim.status.ready_at if claim is not None and claim.wants_machine else None
     return ready_at is not None and snapshot.now >= ready_at + _DRIVER_STARTUP_TIME
-
-
-def _is_own_node(snapshot: SlotSnapshot) -> bool:
-    return not snapshot.identity.wrong_machine_message and not snapshot.namespace_conflict
 
 
 def _policy(snapshot: SlotSnapshot) -> NodeObjects:

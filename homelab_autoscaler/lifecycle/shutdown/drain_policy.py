@@ -130,11 +130,11 @@ def _is_emergency(snapshot: SlotSnapshot) -> bool:
     claim = snapshot.owning_claim
     if claim is not None and claim.deleting and end_reason(claim) is Reason.KILL_SWITCH:
         return True
-    return has_emergency_measure(snapshot)  # It also ends a drain that began for another reason.
+    return is_kill_switch_on(snapshot)  # It also ends a drain that began for another reason.
 
 
-def has_emergency_measure(snapshot: SlotSnapshot) -> bool:
-    """Return whether an emergency measure keeps the machine off. The kill switch is the only one."""
+def is_kill_switch_on(snapshot: SlotSnapshot) -> bool:
+    """Return whether the kill switch of the slot's schedule is on."""
     schedule = effective_schedule(snapshot.schedules)
     return schedule is not None and schedule.spec.kill_switch
 

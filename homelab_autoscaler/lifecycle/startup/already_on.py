@@ -104,7 +104,7 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
         return
     ctx = TransitionContext(deps, snapshot)
     ctx.claim = fresh_claim
-    # If the claim ends before it has its finalizer, `cancel.py` then takes back the lock and the pending shutdown.
+    # If the claim ends before it has its finalizer, `cancel.py` then removes the lock and the pending shutdown.
     ctx.job_may_exist = False
     try:
         launch.lock_slot_and_record_pending_shutdown(ctx)

@@ -92,7 +92,7 @@ class Metering:
         latest = ManagerOutage(start=start.replace(microsecond=0), until=until.replace(microsecond=0))
         return recorded if latest in recorded else [*recorded, latest][-MAX_MANAGER_OUTAGES:]
 
-    def _meter_total(self, slot: Node, jobs: Iterable[Job], wanted_type: str) -> int | None:
+    def _meter_total(self, slot: Node, jobs: Iterable[Job], expected_type: str) -> int | None:
         """Return the meter total in joules from the latest successful Job of this type, or None.
 
         The total is the meter's cumulative energy counter. A Job counts only if it ended in the open interval of the
@@ -103,7 +103,7 @@ class Metering:
         open_interval = slot.status.energy.without_days().open
         jobs_by_end: dict[datetime, Job] = {}
         for job in jobs:
-            ended_at = job_ended_at(job) if job.succeeded and job_type(job) == wanted_type else None
+            ended_at = job_ended_at(job) if job.succeeded and job_type(job) == expected_type else None
             if ended_at is not None:
                 jobs_by_end[ended_at] = job
         if not jobs_by_end or max(jobs_by_end) < open_interval.start:
