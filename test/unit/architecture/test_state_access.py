@@ -22,6 +22,9 @@ DECISION_PACKAGES = (
     "webhook",
     "schedule",
     "reclaim",
+    "demand",
+    "ups",
+    "maintenance",
 )
 
 HISTORY = {
@@ -232,7 +235,7 @@ def condition_reads(tree):
                 yield from condition_constants(operand)
             case ast.Call(func=ast.Name(id="is_condition_true"), args=[_, operand]):
                 yield from condition_constants(operand) if isinstance(operand, ast.Attribute) else [last_name(operand)]
-            case ast.Compare(comparators=[operand]):
+            case ast.Call(func=ast.Name(id="find_condition"), args=[_, operand]) | ast.Compare(comparators=[operand]):
                 yield from condition_constants(operand)
 
 
@@ -378,6 +381,7 @@ def test_scan_detects_status_reads(code, seen):
         ("if is_condition_true(claim, ClaimCondition.NEEDS_HUMAN): pass", ["NEEDS_HUMAN"]),
         ("[kind for kind in KINDS if is_condition_true(claim, kind)]", ["kind"]),
         ("next(entry for entry in conditions if entry.type == SlotCondition.EXHAUSTED)", ["EXHAUSTED"]),
+        ("find_condition(slot.status.conditions, SlotCondition.EXHAUSTED)", ["EXHAUSTED"]),
         ("changes.append(condition(SlotCondition.USABLE, True, 'NodeUsable'))", []),
     ],
 )
