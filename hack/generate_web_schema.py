@@ -1,4 +1,4 @@
-"""Generate the JSON Schema of the web UI's API. Fail instead if the change would break existing clients."""
+"""Generate the JSON Schema and the OpenAPI description of the web UI's API. Fail if a change would break clients."""
 
 from __future__ import annotations
 
@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from homelab_autoscaler.web.api import schema
+from homelab_autoscaler.web.endpoints import openapi
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "api-v1.schema.json"
+OPENAPI_FILE = FILE.with_name("api-v1.openapi.json")
 
 
 def breaking_changes(committed: dict[str, Any], generated: dict[str, Any]) -> list[str]:
@@ -27,12 +29,13 @@ def _field_types(json_schema: dict[str, Any]) -> dict[str, object]:
 
 
 def main() -> int:
-    """Write the schema, or print the breaking changes. Return the exit code."""
+    """Write both files, or print the breaking changes. Return the exit code."""
     generated = schema()
     if breaking := breaking_changes(json.loads(FILE.read_text(encoding="utf-8")), generated):
         print(f"API v1 allows only new fields. Restore {', '.join(breaking)}", file=sys.stderr)
         return 1
     FILE.write_text(json.dumps(generated, indent=2) + "\n", encoding="utf-8")
+    OPENAPI_FILE.write_text(json.dumps(openapi(), indent=2) + "\n", encoding="utf-8")
     return 0
 
 

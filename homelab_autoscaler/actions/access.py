@@ -20,6 +20,8 @@ class Action(StrEnum):
     """Something that a user can do. The target is a slot, a ScheduledMachine or a Group."""
 
     CLAIM = "claim"
+    FORCE_CLAIM = "force-claim"
+    """A claim outside the windows of the machine's schedule."""
     RELEASE = "release"
     RECLAIM = "reclaim"
     RETURN = "return"
@@ -43,6 +45,7 @@ class Access:
 
 _WRITES: Final[dict[Action, tuple[type[KubeObject], tuple[str, ...]]]] = {
     Action.CLAIM: (NodeClaim, ("create",)),
+    Action.FORCE_CLAIM: (NodeClaim, ("create", "force")),
     Action.RELEASE: (NodeClaim, ("patch", "delete")),
     # An admission policy checks the custom verb "reclaim".
     Action.RECLAIM: (NodeReclaim, ("create", "reclaim")),
@@ -60,8 +63,15 @@ def required_access(action: Action, target: KubeObject) -> tuple[Access, ...]:
 
     Args:
         action: The action.
-        target: The ScheduledMachine for a schedule action, the Group for a freeze action, and otherwise the slot.
+        target: The ScheduledMachine for a schedule action or a Cluster API machine, the Group for a freeze action, and
+            otherwise the slot.
     """
+    if isinstance(target, ScheduledMachine) and action is Action.RECLAIM:
+        return (Access("patch", "", "nodes", "", target.status.node_ref.name if target.status.node_ref else ""),)
+    if isinstance(target, ScheduledMachine) and action is Action.RETURN:
+        reclaims = NodeReclaim.resource
+        may_return = Access("reclaim", reclaims.group, reclaims.plural, target.namespace, target.name)
+        return (*required_access(Action.FOLLOW, target), may_return)
     kind, verbs = _WRITES[action]
     resource = kind.resource
     # A claim's name is not known in advance, and RBAC cannot restrict `create` by name.

@@ -11,6 +11,7 @@ from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.lookup import find_pool
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeAnnotation, find_active_freeze
+from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -46,10 +47,13 @@ def unfreeze(actor: Actor, group: Group) -> Outcome:
 
 def frozen_pool_warning(client: Client, slot: Node, now: datetime) -> str:
     """Return a warning for a user who claims or releases a slot of a frozen pool, or "" if the pool is not frozen."""
-    active_freeze = find_active_freeze(find_pool(client, slot), now)
+    group = find_pool(client, slot)
+    is_dry_run = is_pool_in_dry_run(group)
+    active_freeze = find_active_freeze(group, now, dry_run=is_dry_run)
     if active_freeze is None:
         return ""
-    return f"{active_freeze.message.rstrip('.')}. {slot.name} is not powered on or off until the freeze ends."
+    cause = "dry run" if is_dry_run else "freeze"
+    return f"{active_freeze.message.rstrip('.')}. {slot.name} is not powered on or off until the {cause} ends."
 
 
 def _freeze_start(group: Group, now: datetime) -> datetime:

@@ -92,7 +92,8 @@ def _override(actor: Actor, machine: ScheduledMachine, compute_override: Compute
     override = parse_override(machine.metadata.annotations)
     if override is None:
         return Outcome([f'schedule "{machine.name}" has no override'], written=machine)
-    until = format_local_time(override.until, require_calendar(machine).zone, now)
+    in_schedule_zone = format_local_time(override.until, require_calendar(machine).zone, now)
+    until = actor.format_time(override.until) if actor.zone else in_schedule_zone
     state = "open" if override.open else "closed"
     return Outcome([f'schedule "{machine.name}" is kept {state} until {until}'], written=machine)
 
@@ -102,7 +103,8 @@ def _apply_override(
 ) -> ScheduledMachine:
     """Write or remove the override annotation, and return the updated object.
 
-    The patch includes the resourceVersion. After a conflict, the override is computed again from the current object.
+    The patch includes the resourceVersion. After a conflict, the override is computed again from the current object,
+    unless another client has changed the override itself.
     """
     for _ in range(_MAX_PATCH_ATTEMPTS):
         annotations = machine.metadata.annotations
@@ -122,8 +124,12 @@ def _apply_override(
         try:
             return client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
         except ConflictError:
-            machine = client.get(ScheduledMachine, machine.name, machine.namespace)
-    raise ActionError(f'cannot update schedule "{machine.name}": another client keeps changing it. Try again.')
+            uid, machine = machine.uid, client.get(ScheduledMachine, machine.name, machine.namespace)
+            if (machine.uid, parse_override(machine.metadata.annotations)) != (uid, parse_override(annotations)):
+                break  # For example, a double tap has reached two replicas of the web UI.
+    raise ActionError(
+        f'cannot update schedule "{machine.name}": another client is changing it. Check it, and try again.'
+    )
 
 
 def require_calendar(machine: ScheduledMachine) -> Calendar:

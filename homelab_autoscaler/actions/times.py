@@ -36,9 +36,11 @@ def parse_future_time(
             "(2026-03-04T18:00:00+01:00)."
         )
     if parsed <= now:
-        raise InvalidInputError(f"{field}: {text} is in the past")
+        raise InvalidInputError(f"{field}: {text} is in the past. Use a later time.")
     if parsed > now + max_ahead:
-        raise InvalidInputError(f"{field}: {text} is more than {format_duration(max_ahead)} in the future")
+        raise InvalidInputError(
+            f"{field}: {text} is more than {format_duration(max_ahead)} in the future. Use an earlier time."
+        )
     return parsed.replace(microsecond=0)
 
 

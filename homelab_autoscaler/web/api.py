@@ -1,33 +1,32 @@
-"""The JSON API under /api/v1: its response types, their JSON Schema, and the handlers.
+"""The reports of the JSON API under /api/v1: their types, their JSON Schema, and how they are built.
 
 The names and docstrings of the response types appear in the schema. Pydantic reads their annotations at run time.
 """
 
-import json
 import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, fields
 from datetime import datetime
 from functools import cache
-from http import HTTPStatus
 from typing import Annotated, Any, Final, Literal, NamedTuple
 
-from aiohttp import web
 from pydantic import Field, TypeAdapter
 from pydantic.json_schema import GenerateJsonSchema
 
+from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.models import Counts, MachineDetail, PoolReport
 from homelab_autoscaler.views.pool import PoolReporter
-from homelab_autoscaler.views.snapshot import snapshot_from_cache
+from homelab_autoscaler.web.auth import User
 from homelab_autoscaler.web.events import RecentEvent
 from homelab_autoscaler.web.source import DataSource
+from homelab_autoscaler.web.visibility import VisibleData, not_found, visible_data, visible_namespace
 
-_JSON: Final = "application/json"
+_CACHED_BODIES: Final = 16
 _CACHE_TIME_FACTOR: Final = 10
 """A response about all machines is cached for this multiple of the CPU time that it took to build.
 
@@ -86,18 +85,27 @@ class Machine(MachineDetail, Listing):
     """GET /api/v1/machines/NAMESPACE/NAME."""
 
 
-def _encode_document(document: Document) -> bytes:
+@dataclass(frozen=True, kw_only=True)
+class Error(JsonView):
+    """A rejected request."""
+
+    api_version: Literal["v1"] = "v1"
+    error: str
+    """What failed, why, and how to fix it."""
+
+
+def encode(view: JsonView) -> bytes:
     """Serialize a response as JSON."""
-    document_type: type = type(document)
-    return _adapter(document_type).dump_json(document, by_alias=True)
+    view_type: type = type(view)
+    return _adapter(view_type).dump_json(view, by_alias=True)
 
 
 def schema() -> dict[str, Any]:
     """Return the JSON Schema of all responses. Each response type is defined under `$defs`."""
     definitions = _adapter(Summary | Pool | Machine).json_schema(
-        mode="serialization", schema_generator=_SchemaWithoutTitles
+        mode="serialization", schema_generator=SchemaWithoutTitles
     )
-    return {"$schema": _SchemaWithoutTitles.schema_dialect, "title": "Homelab Autoscaler, /api/v1", **definitions}
+    return {"$schema": SchemaWithoutTitles.schema_dialect, "title": "Homelab Autoscaler, /api/v1", **definitions}
 
 
 @cache
@@ -105,10 +113,13 @@ def _adapter(document_type: Any) -> TypeAdapter[Any]:
     return TypeAdapter(document_type)
 
 
-class _SchemaWithoutTitles(GenerateJsonSchema):
+class SchemaWithoutTitles(GenerateJsonSchema):
+    """Generates a JSON Schema whose fields have no titles."""
+
     def field_title_should_be_set(self, schema: object) -> bool:
+        """Return False, because a title would only repeat the field name."""
         del schema
-        return False  # A title would only repeat the field name.
+        return False
 
 
 class _CachedBody(NamedTuple):
@@ -119,7 +130,8 @@ class _CachedBody(NamedTuple):
 class JsonApi:
     """Builds JSON responses from the informer caches.
 
-    A response may itself be cached. Its field `at` is the time at which it was built.
+    A response may itself be cached for the users who read the same namespaces. Its field `at` is the time at which it
+    was built. The methods raise RequestError.
     """
 
     def __init__(self, source: DataSource, details: MachineDetailReader, schedule_cache: ScheduleStateCache) -> None:
@@ -127,45 +139,36 @@ class JsonApi:
         self._details = details
         self._schedule_cache = schedule_cache
         self._lock = threading.Lock()
-        self._cached_bodies: dict[str, _CachedBody] = {}
+        self._cached_bodies: LruTable[_CachedBody] = LruTable(_CACHED_BODIES)
 
-    def summary(self) -> web.Response:
-        """Return the totals of all machines."""
-        return self._cached_response("summary", self._summary)
+    def summary(self, user: User) -> bytes:
+        """Return the totals of the machines that the user may read."""
+        return self._cached_body(user, self._summary)
 
-    def pool(self) -> web.Response:
-        """Return all groups and machines."""
-        return self._cached_response("pool", self._pool)
+    def pool(self, user: User) -> bytes:
+        """Return the groups and machines that the user may read."""
+        return self._cached_body(user, self._pool)
 
-    def schema(self) -> web.Response:
-        """Return the JSON Schema of the responses."""
-        return web.Response(body=json.dumps(schema()).encode(), content_type=_JSON)
-
-    def unknown_path(self) -> web.Response:
-        """Return a 404 that lists the valid paths."""
-        return _not_found(
-            "Unknown path. The paths under /api/v1 are summary, pool, machines/NAMESPACE/NAME and schema."
-        )
-
-    def _cached_response(self, name: str, build: Callable[[PoolReport, datetime], Document]) -> web.Response:
+    def _cached_body(self, user: User, build: Callable[[PoolReport, VisibleData], Document]) -> bytes:
         source = self._source
+        data = visible_data(source, user)
+        data.require_access()
+        key = (build, data.namespaces)
         with self._lock:
-            cached = self._cached_bodies.get(name)
+            cached = self._cached_bodies.get(key)
             if cached is None or source.clock.monotonic() >= cached.expires_at:
                 cpu_start = time.thread_time()
-                snapshot = snapshot_from_cache(source.cache, source.clock.now())
-                report = PoolReporter(source.settings, self._schedule_cache).report(snapshot)
-                body = _encode_document(build(report, snapshot.at))
+                body = encode(build(PoolReporter(source.settings, self._schedule_cache).report(data.snapshot), data))
                 cpu_seconds = time.thread_time() - cpu_start
                 cached = _CachedBody(body, expires_at=source.clock.monotonic() + _CACHE_TIME_FACTOR * cpu_seconds)
-                self._cached_bodies[name] = cached
-            return web.Response(body=cached.body, content_type=_JSON)
+                self._cached_bodies.put(key, cached)
+            return cached.body
 
-    def _summary(self, report: PoolReport, at: datetime) -> Summary:
+    def _summary(self, report: PoolReport, data: VisibleData) -> Summary:
         energy = report.energy
         today = energy.today
         return Summary(
-            **self._common_fields(at),
+            **self._common_fields(data.snapshot.at),
             **_as_kwargs(report.counts),
             problem_count=report.problem_count,
             watts=energy.watts,
@@ -179,24 +182,19 @@ class JsonApi:
             time_zone=energy.time_zone,
         )
 
-    def _pool(self, report: PoolReport, at: datetime) -> Pool:
-        events = self._source.events
-        return Pool(**self._listing_fields(at), **_as_kwargs(report), events=events.latest() if events else None)
+    def _pool(self, report: PoolReport, data: VisibleData) -> Pool:
+        return Pool(**self._listing_fields(data.snapshot.at), **_as_kwargs(report), events=data.events)
 
-    def machine(self, namespace: str, name: str) -> web.Response:
-        """Return the details of one machine, or a 404."""
+    def machine(self, user: User, namespace: str, name: str) -> bytes:
+        """Return the details of one machine."""
         source = self._source
-        snapshot = snapshot_from_cache(source.cache, source.clock.now())
+        snapshot = visible_namespace(source, user, namespace)
         machine = find_machine(snapshot, namespace, name)
         if machine is None:
-            return _not_found(
-                f'Machine "{name}" not found in namespace "{namespace}". /api/v1/pool lists all machines.'
-            )
+            raise not_found("machine", namespace, name)
         events = source.events.of_slot(namespace, name) if source.events else None
-        document = Machine(
-            **self._listing_fields(snapshot.at), **_as_kwargs(self._details.read(machine, snapshot)), events=events
-        )
-        return web.Response(body=_encode_document(document), content_type=_JSON)
+        detail = self._details.read(machine, snapshot)
+        return encode(Machine(**self._listing_fields(snapshot.at), **_as_kwargs(detail), events=events))
 
     def _common_fields(self, at: datetime) -> dict[str, Any]:
         status = self._source.data_status()
@@ -212,8 +210,3 @@ class JsonApi:
 
 def _as_kwargs(report: Counts | PoolReport | MachineDetail) -> dict[str, Any]:
     return {field.name: getattr(report, field.name) for field in fields(report)}
-
-
-def _not_found(message: str) -> web.Response:
-    body = json.dumps({"apiVersion": "v1", "error": message}).encode()
-    return web.Response(status=HTTPStatus.NOT_FOUND, body=body, content_type=_JSON)

@@ -1,7 +1,8 @@
 """The two HTML pages: the overview with its live updates, and the details of one machine.
 
-The overview consists of HTML fragments, and a fragment is rendered again only when its data changes. The update thread
-and its informer handlers exist only while a client has an event stream open.
+The overview consists of HTML fragments, and a fragment is rendered again only when its data changes. Each user has
+their own overview, because permissions decide which machines and buttons it has. The update thread and its informer
+handlers exist only while a client has an event stream open.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import json
 import secrets
 import threading
 import time
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -17,15 +19,18 @@ import structlog
 
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.views.machine import find_machine
-from homelab_autoscaler.views.models import MachineReport, PoolReport
 from homelab_autoscaler.views.pool import PoolReporter
-from homelab_autoscaler.views.snapshot import snapshot_from_cache
 from homelab_autoscaler.views.ups import ups_report
-from homelab_autoscaler.web.rendering import html_page, render
+from homelab_autoscaler.web.auth import current_user
+from homelab_autoscaler.web.controls.menus import Menu, build_menu, overview_menus
+from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject
+from homelab_autoscaler.web.layout import Page
+from homelab_autoscaler.web.rendering import render
 from homelab_autoscaler.web.streams import MAX_STREAMS, EventStreams, encode_event
+from homelab_autoscaler.web.visibility import VisibleData, visible_data, visible_namespace
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
     from datetime import datetime
 
     from aiohttp import web
@@ -33,6 +38,8 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.views.detail import MachineDetailReader
+    from homelab_autoscaler.views.models import MachineReport, PoolReport
+    from homelab_autoscaler.web.auth import User
     from homelab_autoscaler.web.events import RecentEvent
     from homelab_autoscaler.web.source import DataSource
 
@@ -48,6 +55,8 @@ _MAX_CHANGED_FRAGMENTS: Final = 100
 _IDLE_REFRESH_INTERVAL: Final = 15.0
 """Seconds between refreshes while no object changes. The time and the leader can change without an event."""
 _EVENTS_SHOWN: Final = 12
+_CACHED_OVERVIEWS: Final = 8
+"""Beyond this number of users, an overview is kept only while it is streamed."""
 
 
 class _ShownEvents(NamedTuple):
@@ -58,28 +67,36 @@ class _ShownEvents(NamedTuple):
 
 
 class _CachedPage(NamedTuple):
-    """A rendered machine page. `version` stands for the data that it shows, and is only compared for equality."""
+    """A rendered machine page. `version` stands for all that it shows, and is only compared for equality."""
 
     version: object
     html: bytes
 
 
+class _Row(NamedTuple):
+    report: MachineReport
+    menu: Menu | None
+
+
 class OverviewPage:
-    """The rendered overview page. It is thread-safe.
+    """The rendered overview page of one user. It is thread-safe.
 
     Each change increments a revision number, so that a client can detect that it missed a change.
 
     Args:
         source: Provides the data to show.
         schedule_cache: Cache of parsed schedules.
-        publish: Called with each change, encoded as a server-sent event.
+        streams: Receives each change, with this page as its topic.
+        user: The user who sees the page.
     """
 
     def __init__(
-        self, source: DataSource, schedule_cache: ScheduleStateCache, publish: Callable[[bytes], None]
+        self, source: DataSource, schedule_cache: ScheduleStateCache, streams: EventStreams[OverviewPage], user: User
     ) -> None:
         self._source = source
-        self._publish = publish
+        self._publish = partial(streams.publish, topic=self)
+        self._user = user
+        self._schedule_cache = schedule_cache
         self._reporter = PoolReporter(source.settings, schedule_cache)
         self._lock = threading.Lock()
         # The data that each fragment was last rendered from, and the result. The key is the id of the HTML element.
@@ -91,9 +108,9 @@ class OverviewPage:
         self._instance_id = secrets.token_hex(4)  # Tells these revisions from those of another process.
         self._revision = 0
 
-    def page(self) -> bytes:
-        """Return the HTML that follows the common page header."""
-        self.refresh()
+    def page(self, *, must_be_current: bool) -> bytes:
+        """Return the HTML that follows the common page header. It is up to a second old unless `must_be_current`."""
+        self.refresh(force=must_be_current)
         with self._lock:
             if self._page is None:
                 self._page = render(
@@ -105,12 +122,12 @@ class OverviewPage:
         """Return the event that gives a new client the current revision."""
         return self._change_event(fragments=None)
 
-    def refresh(self) -> float:
+    def refresh(self, *, force: bool = False) -> float:
         """Render and publish what has changed. Return 0, or the seconds to wait if it is too early to render."""
         clock = self._source.clock
         with self._lock:
             remaining = self._next_render_at - clock.monotonic()
-            if remaining > 0:
+            if remaining > 0 and not force:
                 return remaining
             cpu_start = time.thread_time()
             self._render()
@@ -119,16 +136,16 @@ class OverviewPage:
             return 0
 
     def _render(self) -> None:
-        now = self._source.clock.now()
-        report = self._reporter.report(snapshot_from_cache(self._source.cache, now))
+        visible = visible_data(self._source, self._user)
+        report = self._reporter.report(visible.snapshot)
         data: dict[str, object] = {}
         fragments: dict[str, Markup] = {}
         changed: dict[str, Markup] = {}
-        for element_id, template, value in self._fragment_data(report):
+        for element_id, template, value in self._fragment_data(report, visible):
             if self._has_changed(element_id, value):
                 time.sleep(0)  # Release the GIL so that the controllers can run.
                 macro = element_id.partition("/")[0]
-                arguments = (value, now) if isinstance(value, MachineReport) else (value,)
+                arguments = (*value, visible.snapshot.at) if isinstance(value, _Row) else (value,)
                 changed[element_id] = render(template, macro, *arguments)
             data[element_id] = value
             fragments[element_id] = changed.get(element_id) or self._fragments[element_id]
@@ -150,31 +167,41 @@ class OverviewPage:
         if element_id not in self._data:
             return True
         previous = self._data[element_id]
-        if previous is value:  # The reporter reuses a machine's report until the machine's objects change.
-            return False
-        # Publish each new report, even if it equals the previous one. An open machine page shows more than the row,
-        # and reloads when its row is published.
-        return isinstance(value, MachineReport) or previous != value
+        if isinstance(value, _Row) and isinstance(previous, _Row):
+            # The reporter reuses a report until the machine's objects change. Publish each new one, even if it equals
+            # the previous one. An open machine page shows more than the row, and reloads when its row is published.
+            return value.report is not previous.report or value.menu != previous.menu
+        return previous != value
 
-    def _fragment_data(self, report: PoolReport) -> Iterator[tuple[str, str, object]]:
+    def _fragment_data(self, report: PoolReport, visible: VisibleData) -> Iterator[tuple[str, str, object]]:
         """Yield (element id, template, data) for each fragment.
 
         `template` names a file in `templates/`. The id, up to its first slash, names the Jinja macro in that file.
         """
-        events = self._source.events
+        events, menus = self._source.events, overview_menus(self._user, visible.snapshot, self._schedule_cache)
         yield "data_warning", "shared", self._source.data_status()  # The banner about incomplete or stale data.
         yield "power_cuts", "shared", [(group.name, group.ups) for group in report.groups if group.ups]
-        shown_events = _ShownEvents(events.latest()[:_EVENTS_SHOWN], events.since) if events else None
+        shown_events = _ShownEvents((visible.events or [])[:_EVENTS_SHOWN], events.since) if events else None
         yield "events", "shared", shown_events
         yield "totals", "pool", (report.counts, report.energy)
         yield "problems", "shared", report.problems
         yield "energy", "shared", report.energy
         yield "reclaims", "pool", report.reclaims
-        yield "schedules", "pool", report.schedules
+        yield (
+            "schedules",
+            "pool",
+            report.schedules
+            and [
+                (schedule, menus.get((ScheduleSubject, schedule.namespace, schedule.name)))
+                for schedule in report.schedules
+            ],
+        )
         for group in report.groups:
-            yield f"group/{group.namespace}/{group.name}", "pool", group
+            menu = menus.get((PoolSubject, group.namespace, group.name))
+            yield f"group/{group.namespace}/{group.name}", "pool", (group, menu)
         for machine in report.machines:
-            yield f"row/{machine.namespace}/{machine.name}", "pool", machine
+            menu = menus.get((MachineSubject, machine.namespace, machine.name))
+            yield f"row/{machine.namespace}/{machine.name}", "pool", _Row(machine, menu)
 
     def _change_event(self, fragments: dict[str, Markup] | None) -> bytes:
         """Encode the current revision for web-ui.js. Without `fragments`, a client that is behind reloads the page.
@@ -193,24 +220,32 @@ def _row_ids_by_header(report: PoolReport) -> dict[str, list[str]]:
     return layout
 
 
-class LiveOverview:
-    """Serves the overview page and streams its changes to clients."""
+class LiveOverviews:
+    """Serves the users' overview pages and streams their changes."""
 
     def __init__(self, source: DataSource, schedule_cache: ScheduleStateCache) -> None:
         self._source = source
-        self._streams = EventStreams(self._on_clients_changed)
-        self._overview = OverviewPage(source, schedule_cache, self._streams.publish)
+        self._schedule_cache = schedule_cache
+        self._streams: EventStreams[OverviewPage] = EventStreams(self._on_clients_changed)
+        self._overviews: LruTable[OverviewPage] = LruTable(_CACHED_OVERVIEWS)
         self._changed = threading.Event()
         self._lock = threading.Lock()
         self._running = False
 
-    def page(self) -> web.Response:
-        """Return the overview page."""
-        return html_page("Machines", self._source.clock.now(), self._overview.page())
+    def page(self, user: User, *, must_be_current: bool) -> Page:
+        """Return the user's overview page. Raises RequestError if the user may read none of the pools."""
+        visible_data(self._source, user).require_access()
+        return Page("Machines", self._overview_of(user).page(must_be_current=must_be_current))
 
     async def stream(self, request: web.Request) -> web.StreamResponse:
-        """Stream the current revision number, and then every change."""
-        return await self._streams.serve(request, self._overview.revision_event)
+        """Stream the current revision number of the user's overview, and then every change."""
+        overview = self._overview_of(current_user(request))
+        return await self._streams.serve(request, overview, overview.revision_event)
+
+    def _overview_of(self, user: User) -> OverviewPage:
+        create = partial(OverviewPage, self._source, self._schedule_cache, self._streams, user)
+        with self._lock:
+            return self._overviews.get_or_create(user.key, create)
 
     def _on_clients_changed(self) -> None:
         with self._lock:
@@ -226,51 +261,50 @@ class LiveOverview:
             return self._running
 
     def _run(self) -> None:
-        """Refresh the overview after each change, in the update thread, until the last client has disconnected."""
+        """Refresh the overviews after each change, in the update thread, until the last client has disconnected."""
         with self._source.subscribe(self._changed.set):
             while self._keep_running():
                 self._changed.clear()
-                if delay := self._refresh():
+                if delay := max(map(self._refresh, self._streams.topics), default=0):
                     self._source.clock.sleep(delay)
                 elif self._streams.has_clients:
                     self._changed.wait(_IDLE_REFRESH_INTERVAL)
 
-    def _refresh(self) -> float:
-        """Refresh the overview. Return 0, or the seconds to wait before trying again."""
+    def _refresh(self, overview: OverviewPage) -> float:
+        """Refresh an overview. Return 0, or the seconds to wait before trying again."""
         try:
-            return self._overview.refresh()
+            return overview.refresh()
         except Exception:  # noqa: BLE001 - the object that caused it may be gone by the next refresh
             _log.exception("failed to render the overview page")
-            return _IDLE_REFRESH_INTERVAL
+            return _MAX_RENDER_INTERVAL  # A longer pause would also delay the other users' pages.
 
 
 class MachinePages:
     """Renders machine pages and caches each one until its data changes. It is thread-safe."""
 
-    def __init__(self, source: DataSource, details: MachineDetailReader) -> None:
+    def __init__(self, source: DataSource, details: MachineDetailReader, schedule_cache: ScheduleStateCache) -> None:
         self._source = source
         self._details = details
+        self._schedule_cache = schedule_cache
         self._lock = threading.Lock()
         self._rendered: LruTable[_CachedPage] = LruTable(MAX_STREAMS)
 
-    def page(self, namespace: str, name: str) -> web.Response:
-        """Return the page of a slot, with status 404 if the slot does not exist."""
-        with self._lock:
-            status, content = self._content(namespace, name)
-        return html_page(name, self._source.clock.now(), content, status)
-
-    def _content(self, namespace: str, name: str) -> tuple[HTTPStatus, bytes]:
+    def page(self, user: User, namespace: str, name: str) -> Page:
+        """Return the page of a slot, with status 404 if the slot does not exist. Raises RequestError."""
         source = self._source
-        snapshot = snapshot_from_cache(source.cache, source.clock.now())
+        snapshot = visible_namespace(source, user, namespace)
         machine = find_machine(snapshot, namespace, name)
         if machine is None:
-            return HTTPStatus.NOT_FOUND, render("machine", "missing", namespace, name).encode()
+            return Page(name, render("machine", "missing", namespace, name).encode(), HTTPStatus.NOT_FOUND)
         events = _ShownEvents(source.events.of_slot(namespace, name), source.events.since) if source.events else None
         data_status = source.data_status()
-        version = (machine.version, ups_report(machine.group), events, data_status)
-        cached = self._rendered.get(machine.key)
-        if cached is None or cached.version != version:
-            detail = self._details.read(machine, snapshot)
-            cached = _CachedPage(version, render("machine", "page", detail, events, data_status, snapshot.at).encode())
-            self._rendered.put(machine.key, cached)
-        return HTTPStatus.OK, cached.html
+        menu = build_menu(user, MachineSubject.of(machine, self._schedule_cache), back=name)
+        version = (machine.version, ups_report(machine.group), events, data_status, menu)
+        with self._lock:
+            cached = self._rendered.get((user.key, machine.key))
+            if cached is None or cached.version != version:
+                detail = self._details.read(machine, snapshot)
+                html = render("machine", "page", detail, events, data_status, snapshot.at, menu)
+                cached = _CachedPage(version, html.encode())
+                self._rendered.put((user.key, machine.key), cached)
+        return Page(name, cached.html)

@@ -12,14 +12,13 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import quote
 
-from aiohttp import web
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
 from homelab_autoscaler.views.history import DAY
-from homelab_autoscaler.web.urls import DASHBOARD
+from homelab_autoscaler.web.urls import DASHBOARD, SIGN_OUT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -52,12 +51,6 @@ def render(template: str, macro: str, *values: object) -> Markup:
     return html
 
 
-def html_page(title: str, now: datetime, content: bytes, status: int = 200) -> web.Response:
-    """Return a response with the common page header followed by `content`."""
-    body = render("opening", "opening", title, now).encode() + content
-    return web.Response(status=status, body=body, content_type="text/html", charset="utf-8")
-
-
 @cache
 def _environment() -> Environment:
     environment = Environment(
@@ -74,7 +67,8 @@ def _environment() -> Environment:
         RECENT_PERIOD=_RECENT_PERIOD,
         TIMELINE_WIDTH=_TIMELINE_WIDTH,
         home=DASHBOARD,
-        machine_url=_machine_url,
+        sign_out_url=SIGN_OUT,
+        machine_url=machine_url,
         timeline_paths=timeline_paths,
         recent_spans=_recent_spans,
         widest_first=_widest_first,
@@ -84,7 +78,8 @@ def _environment() -> Environment:
     return environment
 
 
-def _machine_url(namespace: str, slot: str) -> str:
+def machine_url(namespace: str, slot: str) -> str:
+    """Return the path of a machine's page."""
     return f"{DASHBOARD}/machines/{quote(namespace, safe='')}/{quote(slot, safe='')}"
 
 

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime import Cache, Client, Clock
+    from homelab_autoscaler.runtime.recorder import EventRecorder
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.web.events import RecentEvent
 
@@ -54,6 +55,7 @@ class DataSource:
         events: None if events could not be listed.
         is_leader: Returns whether this replica is the leader, or None in the `dashboard` command.
         left_out: Resources that could not be listed.
+        recorder: Records the users' actions as Kubernetes Events. None in the `dashboard` command.
     """
 
     cache: Cache
@@ -63,6 +65,7 @@ class DataSource:
     events: EventHistory | None
     is_leader: Callable[[], bool | None] = lambda: None
     left_out: tuple[str, ...] = ()
+    recorder: EventRecorder | None = None
     _failed_at: dict[type[KubeObject], float] = field(default_factory=dict, init=False)
     _listeners: list[Callable[[], None]] = field(default_factory=list, init=False)
 

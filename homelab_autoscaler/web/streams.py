@@ -1,4 +1,4 @@
-"""Server-sent events. Each event is encoded once and sent to all connected clients."""
+"""Server-sent events. Each event is encoded once and sent to all clients of its topic."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 import threading
 from collections import deque
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from aiohttp import web
 
@@ -15,6 +15,8 @@ from homelab_autoscaler.web.auth import is_authorized
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+T = TypeVar("T")
 
 MAX_STREAMS: Final = 32
 """Half of the server's connections, so that open event streams leave enough of them for page loads."""
@@ -39,27 +41,33 @@ RELOAD: Final = encode_event("reload", "reload")
 """The last event for a client that has fallen behind."""
 
 
-class EventStreams:
+class EventStreams(Generic[T]):
     """The open event streams of one server.
 
     Args:
-        on_change: Called after a client has connected or disconnected, if that changed `has_clients`.
+        on_change: Called after a client has connected or disconnected.
     """
 
     def __init__(self, on_change: Callable[[], None] = lambda: None) -> None:
         self._on_change = on_change
         self._lock = threading.Lock()
-        self._queues: dict[EventQueue, asyncio.AbstractEventLoop] = {}
+        self._queues: dict[EventQueue, tuple[T | None, asyncio.AbstractEventLoop]] = {}
 
     @property
     def has_clients(self) -> bool:
         """Whether any client is connected."""
         return bool(self._queues)
 
+    @property
+    def topics(self) -> set[T]:
+        """The topics that have clients."""
+        with self._lock:
+            return {topic for topic, _ in self._queues.values() if topic is not None}
+
     async def serve(
-        self, request: web.Request, first_event: Callable[[], bytes] = lambda: _KEEPALIVE
+        self, request: web.Request, topic: T | None = None, first_event: Callable[[], bytes] = lambda: _KEEPALIVE
     ) -> web.StreamResponse:
-        """Send `first_event()` and then every published event, until the client disconnects or loses its permission."""
+        """Send `first_event()` and then the topic's events, until the client disconnects or loses its permission."""
         if len(self._queues) >= MAX_STREAMS:
             raise web.HTTPServiceUnavailable(
                 text=f"The limit of {MAX_STREAMS} open event streams is reached. Try again later.\n",
@@ -68,10 +76,9 @@ class EventStreams:
         response = web.StreamResponse(headers={"Content-Type": "text/event-stream", "X-Accel-Buffering": "no"})
         queue = EventQueue()
         with self._lock:
-            self._queues[queue] = asyncio.get_running_loop()
+            self._queues[queue] = (topic, asyncio.get_running_loop())
         try:
-            if len(self._queues) == 1:
-                self._on_change()
+            self._on_change()
             chunk: bytes | None = first_event()  # Called after subscribing, so that no change is missed.
             with suppress(ConnectionError):
                 await response.prepare(request)
@@ -81,15 +88,15 @@ class EventStreams:
         finally:
             with self._lock:
                 del self._queues[queue]
-            if not self._queues:
-                self._on_change()
+            self._on_change()
         return response
 
-    def publish(self, events: bytes) -> None:
-        """Queue encoded events for every client. Any thread may call this, and it does not wait for clients."""
+    def publish(self, events: bytes, topic: T | None = None) -> None:
+        """Queue encoded events for the topic's clients. Any thread may call this, and it does not wait."""
         with self._lock:
-            for queue, loop in self._queues.items():
-                loop.call_soon_threadsafe(queue.put, events)
+            for queue, (subscribed, loop) in self._queues.items():
+                if subscribed == topic:
+                    loop.call_soon_threadsafe(queue.put, events)
 
 
 class EventQueue:

@@ -4,6 +4,7 @@ from typing import Final
 
 DASHBOARD: Final = "/dashboard"
 """The start page. A user who may `get` this nonResourceURL can read all namespaces in the web UI."""
+API: Final = "/api/v1"
 STATIC: Final = f"{DASHBOARD}/static/{{name}}"
 """The route of the style sheet, the script and the icon, which need no authentication."""
 SIGN_IN: Final = f"{DASHBOARD}/sign-in"

@@ -68,7 +68,7 @@ def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
     done = run("--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
-    assert re.search(r"Web UI: http://127.0.0.1:\d+/dashboard", done.stdout)
+    assert re.search(r"\(read-only\): http://127.0.0.1:\d+/dashboard", done.stdout)
     assert "All machines are off again" in done.stdout
     scale_down = done.stdout.partition("Deleting the pods")[2].partition("All machines are off again")[0]
     assert "PoweringOff" in scale_down
@@ -135,6 +135,11 @@ def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_pat
             schedule = client.get(ScheduledMachine, "workstation", namespace)
             reclaims = client.list(NodeReclaim, namespace).items
             pods = [pod for pod in client.list(Pod, namespace).items if pod.metadata.labels.get("app")]
+            origin, secret = re.search(r"Web UI with buttons: (\S+)/dashboard\?secret=(\S+)", text).groups()
+            headers = {"Authorization": f"Bearer {secret}", "Content-Type": "application/json"}
+            url = f"{origin}/api/v1/machines/{namespace}/workstation/reclaim"
+            urllib.request.urlopen(urllib.request.Request(url, b'{"reason": "my turn"}', headers)).close()
+            assert client.get(NodeReclaim, "workstation", namespace).spec.reason.startswith("my turn")
     step_times = reclaim_step_times(map(json.loads, Path(endpoints["writes"]).read_text().splitlines()))
 
     assert [(entry["machine"], entry["command"]) for entry in commands] == [("workstation", "on")]

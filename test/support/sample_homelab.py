@@ -22,6 +22,7 @@ from homelab_autoscaler.web.server import WebServer
 from homelab_autoscaler.web.standalone import standalone_source
 
 API_VERSION = "infra.homecluster.dev/v2alpha1"
+SCHEDULE_VERSION = ScheduledMachine.resource.api_version
 ZONE = "Europe/Berlin"
 INJECTION_PAYLOAD = '"><img src=//evil.example/x onerror=alert(1)></title><script>alert(2)</script>{{7*7}}\n\ndata: x'
 MACHINES = {
@@ -82,6 +83,7 @@ def slot_status(now, sessions, phase, watts):
         "displayStatusSince": entries[-1]["at"],
         "displayStatusHistory": [{"at": hours_ago(now, at), "to": to, "reason": reason} for at, to, reason in changes],
         "phase": phase,
+        "observedGeneration": 1,
         "lastTransitionTime": entries[-1]["at"],
         "recentTransitions": entries,
         "recentActivations": [hours_ago(now, start) for start, _ in sessions],

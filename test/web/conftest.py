@@ -1,7 +1,20 @@
+import secrets
+import shutil
+
 import pytest
-from sample_homelab import SampleHomelab, serve_web_ui
+from browser_helpers import playwright_api
+from sample_homelab import API_VERSION, SCHEDULE_VERSION, ZONE, SampleHomelab, serve_web_ui
+from web_site import EVERYTHING, WebClient, create_user, serve_with_sign_in
 
 from kube_sandbox.testing.backends import control_plane_from_env
+
+LEFTOVERS = (
+    ("NodeClaim", API_VERSION),
+    ("NodeReclaim", API_VERSION),
+    ("ScheduledMachine", SCHEDULE_VERSION),
+    ("Pod", "v1"),
+    ("Event", "v1"),
+)
 
 
 @pytest.fixture(scope="module")
@@ -11,9 +24,56 @@ def homelab():
         yield SampleHomelab(plane)
 
 
+@pytest.fixture(scope="module")
+def chromium():
+    path = shutil.which("chromium")
+    assert path, "these tests need Chromium: `make test-web-ui` installs it"
+    api = playwright_api()
+    api.expect.set_options(timeout=60_000)
+    with api.sync_playwright() as playwright, playwright.chromium.launch(executable_path=path) as browser:
+        yield browser
+
+
 @pytest.fixture
 def origin(homelab, monkeypatch):
     # Data that takes longer to load is shown as unknown.
     monkeypatch.setattr("homelab_autoscaler.views.detail._REQUEST_TIME_LIMIT", 60)
     with serve_web_ui(homelab.plane.kubeconfig) as served:
         yield served
+
+
+@pytest.fixture(scope="module")
+def port(homelab):
+    """The port of a web UI with sign-in."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("homelab_autoscaler.views.detail._REQUEST_TIME_LIMIT", 60)
+        patch.setattr("homelab_autoscaler.web.controls.runner._CACHE_WAIT_SECONDS", 60)
+        patch.setattr("homelab_autoscaler.web.controls.runner._REPEAT_SECONDS", 600)
+        with serve_with_sign_in(homelab.plane) as served:
+            yield served
+
+
+@pytest.fixture(scope="module")
+def alice_token(homelab):
+    """The token of a user who may do everything."""
+    return create_user(homelab.plane, "alice", EVERYTHING, namespace=None)
+
+
+@pytest.fixture
+def alice(port, alice_token):
+    return WebClient(port, alice_token)
+
+
+@pytest.fixture
+def machine(homelab, alice):
+    """The name of a new machine that is off and that the test may change. Its pool has the same name."""
+    name = f"spare-{secrets.token_hex(3)}"
+    homelab.put("Group", name, spec={"energy": {"timeZone": ZONE}})
+    homelab.slot(name, pool=name)
+    homelab.plane.eventually(lambda: f"menu/machine/homelab/{name}" in alice.get("/dashboard").text, "the row")
+    homelab.plane.eventually(lambda: alice.preview(f"pools/homelab/{name}/freeze").status == 200, "the pool")
+    yield name
+    for kind, version in (("Node", API_VERSION), ("Group", API_VERSION), *LEFTOVERS):
+        for item in homelab.plane.client.list(homelab.path(kind, version))["items"]:
+            if name in item["metadata"]["name"]:
+                homelab.remove(kind, item["metadata"]["name"], version)

@@ -1,25 +1,17 @@
-"""The web UI in Chromium. Set SCREENSHOTS to a folder to write the screenshots for the documentation."""
+"""The web UI in Chromium."""
 
 import contextlib
-import importlib
-import os
 import re
-import shutil
-from pathlib import Path
 
 import pytest
-from sample_homelab import INJECTION_PAYLOAD, MACHINES, ZONE, open_url, serve_web_ui
+from browser_helpers import assert_usable, expect, open_tab, open_window, row
+from sample_homelab import INJECTION_PAYLOAD, MACHINES, open_url, serve_web_ui
 
 from kube_sandbox.testing.sync import eventually
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
 
 MACHINE = "/dashboard/machines/homelab"
-SCREENSHOT_FILES = {
-    ("pool", "light"): "web-ui.png",
-    ("pool", "dark"): "web-ui-dark.png",
-    ("machine", "light"): "web-ui-machine.png",
-}
 # A headless browser never hides a tab, so this script simulates it.
 HIDE = """hidden => {
   Object.defineProperty(document, "hidden", { value: hidden, configurable: true });
@@ -27,53 +19,14 @@ HIDE = """hidden => {
 }"""
 
 
-def playwright_api():
-    """Import Playwright on first use. Only `make test-web-ui` installs it, but every test run collects this file."""
-    return importlib.import_module("playwright.sync_api")
-
-
-def expect(*arguments):
-    return playwright_api().expect(*arguments)
-
-
-@pytest.fixture(scope="module")
-def chromium():
-    path = shutil.which("chromium")
-    assert path, "these tests need Chromium: `make test-web-ui` installs it"
-    api = playwright_api()
-    api.expect.set_options(timeout=60_000)
-    with api.sync_playwright() as playwright, playwright.chromium.launch(executable_path=path) as browser:
-        yield browser
-
-
 @pytest.fixture
 def window(chromium):
-    """A browser context that fails the test on a request to another host, a script error or a CSP violation."""
-    problems = []
-    with chromium.new_context(
-        timezone_id=ZONE, locale="en-GB", permissions=["clipboard-read", "clipboard-write"]
-    ) as context:
-        context.set_default_timeout(60_000)
-        context.on("request", lambda sent: sent.url.startswith("http://127.0.0.1:") or problems.append(sent.url))
-        context.on("weberror", lambda failed: problems.append(failed.error))
-        context.on("console", lambda line: "Content Security Policy" in line.text and problems.append(line.text))
+    with open_window(chromium) as context:
         yield context
-    assert problems == []
 
 
-def open_tab(window, url, state="Live"):
-    page = window.new_page()
-    page.goto(url)
-    expect(page.locator("#live")).to_have_text(state)
-    return page
-
-
-def row(page, name):
-    return page.locator(f'[id="row/homelab/{name}"]')
-
-
-@pytest.mark.parametrize(("name", "path"), [("pool", "/"), ("machine", f"{MACHINE}/rack-1")])
-def test_pages_fit_and_are_accessible_in_both_themes_at_all_widths(window, origin, name, path):
+@pytest.mark.parametrize("path", ["/", f"{MACHINE}/rack-1"])
+def test_pages_fit_and_are_accessible_in_both_themes_at_all_widths(window, origin, path):
     page = open_tab(window, origin + path)
     backgrounds = set()
     font_sizes = {}
@@ -84,10 +37,7 @@ def test_pages_fit_and_are_accessible_in_both_themes_at_all_widths(window, origi
         backgrounds.add(page.evaluate("getComputedStyle(document.body).backgroundColor"))
         font_sizes[width] = page.evaluate("parseFloat(getComputedStyle(document.body).fontSize)")
         if width < 2560:
-            accessibility = importlib.import_module("axe_playwright_python.sync_playwright").Axe().run(page)
-            assert accessibility.violations_count == 0, accessibility.generate_report()
-        if (folder := os.environ.get("SCREENSHOTS")) and width == 1360 and (name, theme) in SCREENSHOT_FILES:
-            page.screenshot(path=Path(folder, SCREENSHOT_FILES[name, theme]), full_page=True)
+            assert_usable(page)
     assert len(backgrounds) == 2
     assert font_sizes[2560] > 1.5 * font_sizes[360]
 
@@ -169,9 +119,7 @@ def test_power_cut_banner_appears_live_and_is_accessible_on_a_phone(window, orig
     page.set_viewport_size({"width": 360, "height": 900})
     with homelab.power_cut():
         expect(page.get_by_role("alert")).to_contain_text("on battery, 73% charge")
-        assert page.evaluate("document.documentElement.scrollWidth") <= 360
-        accessibility = importlib.import_module("axe_playwright_python.sync_playwright").Axe().run(page)
-        assert accessibility.violations_count == 0, accessibility.generate_report()
+        assert_usable(page)
     expect(page.locator("#power_cuts")).to_be_hidden()
 
 

@@ -7,6 +7,7 @@ import threading
 from pathlib import Path
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
+from urllib.request import Request
 
 import jinja2
 import jsonschema_rs
@@ -227,3 +228,12 @@ def test_user_who_may_only_read_a_pod_gets_a_partial_explanation(homelab):
     )
     assert "Forbidden: The pod cannot be compared with the machines" in output
     assert "kubectl describe pod waiting -n homelab" in output
+
+
+def test_web_ui_without_sign_in_has_no_buttons_and_rejects_actions(origin):
+    assert "<summary" not in read_url(origin)
+    request = Request(f"{origin}/api/v1/machines/homelab/rack-4/claim", b"{}", {"Content-Type": "application/json"})
+    with pytest.raises(HTTPError, match="403") as error:
+        open_url(request)
+    with error.value:
+        assert "read-only" in json.load(error.value)["error"]

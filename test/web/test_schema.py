@@ -4,9 +4,11 @@ import json
 import runpy
 from pathlib import Path
 
+import openapi_spec_validator
 import pytest
 
 from homelab_autoscaler.web.api import schema
+from homelab_autoscaler.web.endpoints import openapi
 
 GENERATOR = runpy.run_path(str(Path(__file__).parents[2] / "hack" / "generate_web_schema.py"))
 COMMITTED = json.loads(GENERATOR["FILE"].read_text())
@@ -34,3 +36,9 @@ def test_compatibility_check_detects_breaking_changes(change, found):
     changed = schema()
     change(changed["$defs"]["Summary"]["properties"])
     assert GENERATOR["breaking_changes"](COMMITTED, changed) == found
+
+
+def test_committed_openapi_description_is_valid_and_up_to_date():
+    committed = json.loads(GENERATOR["OPENAPI_FILE"].read_text())
+    assert openapi() == committed, "run hack/generate_web_schema.py"
+    openapi_spec_validator.validate(committed, cls=openapi_spec_validator.OpenAPIV31SpecValidator)

@@ -72,6 +72,7 @@ def dashboard(
             if source.cache.wait_for_sync(stop, _CACHE_SYNC_TIMEOUT):
                 scope = f"namespace {pools_namespace}" if pools_namespace else "all namespaces"
                 typer.echo(f"Serving the web UI for {scope} at http://{bound_address}{auth.start_path}")
+                configure_logs(LogLevel.INFO, LogFormat.AUTO)  # Show the actions, but not the details of the start.
                 server.run(stop)
             elif not stop.is_set():
                 missing = ", ".join(source.cache.unsynced())

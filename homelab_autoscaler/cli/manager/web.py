@@ -80,7 +80,13 @@ def add_web_ui(manager: Manager, settings: Settings, flags: WebFlags, own_namesp
     # `events` and `source` need each other. The lambda looks up `source` only when it is called.
     events = RecentEvents(since=manager.clock.now(), on_change=lambda: source.notify_listeners())  # noqa: PLW0108
     source: DataSource = DataSource(
-        manager.cache, manager.client, manager.clock, settings, events, manager.leadership.is_leader
+        manager.cache,
+        manager.client,
+        manager.clock,
+        settings,
+        events,
+        manager.leadership.is_leader,
+        recorder=manager.recorder,
     )
     manager.recorder.on_event(events.record)
     routes = WebUI(source).routes

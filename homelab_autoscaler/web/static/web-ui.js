@@ -1,8 +1,9 @@
-// Adds local times, copy buttons and live updates. The page also works without this script.
+// Adds local times, copy buttons, live updates and actions without a page load. The page also works without it.
 
 const RETRY_MS = 15_000;
 const main = document.querySelector("main");
 const badge = document.getElementById("live");
+const notice = document.getElementById("notice");
 
 // Timestamps come from the API server, and the browser's clock may be wrong.
 const serverAheadMs = Date.parse(document.documentElement.dataset.now) - Date.now();
@@ -36,28 +37,57 @@ function parse(html) {
   return template.content;
 }
 
+// The updates of open menus. They wait, so that no button changes its meaning under a finger.
+const postponed = new WeakMap();
+
 // Updates only the nodes that differ, to keep the focus, the selection and a screen reader's position.
 function patch(old, fresh) {
+  if (old.matches?.(".menu:has([open])")) return postponed.set(old, fresh);
+  postponed.delete(old);
   if (old.isEqualNode(fresh)) return;
-  if (!old.tagName || old.tagName !== fresh.tagName || old.id !== fresh.id) return old.replaceWith(fresh);
+  if (!old.tagName || old.tagName !== fresh.tagName) return old.replaceWith(fresh);
   for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) old.setAttribute(name, value);
-  const oldChildren = [...old.childNodes];
-  const freshChildren = [...fresh.childNodes];
-  freshChildren.forEach((child, index) => (oldChildren[index] ? patch(oldChildren[index], child) : old.append(child)));
-  oldChildren.slice(freshChildren.length).forEach((child) => child.remove());
+  patchChildren(old, [...fresh.childNodes]);
+}
+
+// Pairs elements by their id, and other nodes by their order. A row therefore stays when another is added or removed.
+function patchChildren(parent, freshChildren) {
+  const freshIds = new Set(freshChildren.map((child) => child.id));
+  for (const child of [...parent.children]) if (child.id && !freshIds.has(child.id)) child.remove();
+  const byId = new Map([...parent.children].map((child) => [child.id, child]));
+  let next = parent.firstChild;
+  for (const fresh of freshChildren) {
+    const old = fresh.id ? byId.get(fresh.id) : !next?.id && next;
+    if (!old) {
+      parent.insertBefore(fresh, next);
+      continue;
+    }
+    while (next !== old) next = removeAndGetNext(next);
+    next = old.nextSibling;
+    byId.delete(old.id);
+    patch(old, fresh);
+  }
+  while (next) next = removeAndGetNext(next);
+
+  function removeAndGetNext(node) {
+    const sibling = node.nextSibling;
+    byId.delete(node.id);
+    node.remove();
+    return sibling;
+  }
 }
 
 let loadCount = 0;
 
 async function load() {
   loadCount += 1;
-  const response = await fetch(location.pathname, { signal: AbortSignal.timeout(RETRY_MS) });
+  const response = await fetch(location.pathname, { redirect: "manual", signal: AbortSignal.timeout(RETRY_MS) });
+  // The session has ended. A full page load shows the sign-in page.
+  if (response.status === 401 || response.type === "opaqueredirect") location.reload();
   const fresh = parse(await response.text()).querySelector("main");
   if (!fresh) throw new Error(`unexpected response: HTTP ${response.status}`);
-  const focused = document.activeElement.closest("tr")?.id;
   patch(main, fresh);
-  if (focused) document.getElementById(focused)?.querySelector("a").focus({ preventScroll: true });
 }
 
 // `instance` identifies the server process, `number` is its revision, and `parts` maps element ids to their new HTML.
@@ -157,15 +187,95 @@ function onVisibilityChange() {
   else hold();
 }
 
+function closeMenu() {
+  const menu = main.querySelector(".menu [open]");
+  if (!menu) return;
+  if (menu.contains(document.activeElement)) menu.querySelector("summary").focus({ preventScroll: true });
+  menu.open = false;
+}
+
+function onMenuToggle({ target }) {
+  const menu = target.parentElement;
+  if (target.open) target.lastElementChild.scrollIntoView({ block: "nearest" });
+  else if (postponed.has(menu)) patch(menu, postponed.get(menu));
+}
+
+function showFailure(text) {
+  const message = document.getElementById("failure").content.cloneNode(true);
+  message.querySelector("span").textContent = text;
+  notice.replaceChildren(message);
+}
+
+let submitting = false;
+
+// Sends the action of a menu button, and shows the notice of the page that the server redirects to.
+async function submitInPlace(event) {
+  event.preventDefault();
+  if (submitting) return;
+  submitting = true;
+  notice.replaceChildren();
+  event.submitter.ariaBusy = "true";
+  try {
+    const body = new URLSearchParams(new FormData(event.target));
+    const response = await fetch(event.submitter.formAction, { method: "POST", body, signal: AbortSignal.timeout(60_000) });
+    const text = await response.text();
+    const page = parse(text);
+    const result = page.querySelector("#notice > *");
+    const isPlainText = response.headers.get("Content-Type")?.startsWith("text/plain") && response.status !== 401;
+    const error = isPlainText ? text : page.querySelector("#error")?.textContent;
+    result?.removeAttribute("autofocus");
+    if (result) notice.replaceChildren(result);
+    else if (error) showFailure(error);
+    else location.reload(); // The session has probably ended, and the page asks the user to sign in.
+  } catch {
+    showFailure("The server did not respond. Reload the page to see whether the action was carried out.");
+  } finally {
+    submitting = false;
+    event.submitter.ariaBusy = null;
+    closeMenu();
+  }
+}
+
+// A form uses the pool's time zone unless this script runs. A form with an error keeps the zone that it was sent with.
+function useLocalTimeZone() {
+  const { timeZone } = clock.resolvedOptions();
+  if (!timeZone || document.querySelector("#error")) return;
+  for (const input of document.querySelectorAll("input[name=timeZone]")) input.value = timeZone;
+  for (const label of document.querySelectorAll(".zone")) label.textContent = timeZone;
+  for (const input of document.querySelectorAll("input[data-at]")) {
+    const at = new Date(input.dataset.at);
+    input.defaultValue = new Date(at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, "2026-12-24T18:00".length);
+  }
+}
+
+main.addEventListener("toggle", onMenuToggle, true);
+document.getElementById("act")?.addEventListener("submit", submitInPlace);
+document.addEventListener("keydown", ({ key }) => key === "Escape" && closeMenu());
+document.addEventListener("click", (event) => {
+  if (!event.target.closest(".menu")) closeMenu();
+  // Opening a menu can scroll the page, so the second tap of a double tap could hit one of its buttons.
+  else if (event.detail > 1) event.preventDefault();
+});
+notice.addEventListener("click", (event) => {
+  if (!event.target.matches(".dismiss")) return;
+  event.preventDefault();
+  notice.replaceChildren();
+});
 main.addEventListener("click", async ({ target }) => {
-  if (!target.matches("button")) return;
+  if (!target.matches(".copy")) return;
   await navigator.clipboard.writeText(target.parentElement.querySelector("code").textContent);
   target.textContent = "Copied";
   setTimeout(() => (target.textContent = "Copy"), 2000);
 });
 document.documentElement.classList.toggle("scripted", "clipboard" in navigator);
-document.addEventListener("visibilitychange", onVisibilityChange);
 setInterval(() => {
   if (!document.hidden) localize(main);
 }, 5000);
-onVisibilityChange();
+useLocalTimeZone();
+// Only the overview and the machine pages are live. A form must keep showing what the user is confirming.
+if (main.dataset.instance || main.dataset.row) {
+  document.addEventListener("visibilitychange", onVisibilityChange);
+  onVisibilityChange();
+} else {
+  localize(document);
+}

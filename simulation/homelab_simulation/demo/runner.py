@@ -64,7 +64,9 @@ def run_demo(
             console.print()
             console.print(scenario.report(outcome))
             if keep:
-                _print_keep_instructions(console, children.keep(), outcome, scenario.commands(outcome), directory)
+                web_url = scenario.start_dashboard(outcome.endpoints)
+                commands = scenario.commands(outcome)
+                _print_keep_instructions(console, children.keep(), outcome, commands, directory, web_url=web_url)
         finished = True
     finally:
         if finished and not keep and data_dir is None:
@@ -94,6 +96,8 @@ def _print_keep_instructions(
     outcome: ScenarioResult,
     commands: Sequence[str],
     directory: Path,
+    *,
+    web_url: str,
 ) -> None:
     pids = " ".join(str(child.pid) for child in reversed(children))
     console.print("\nThe demo cluster is still running. Try these commands:")
@@ -103,7 +107,7 @@ def _print_keep_instructions(
     )
     for line in (f"export KUBECONFIG={outcome.endpoints.kubeconfig}", *path_export, *commands):
         console.print(f"  {line}", soft_wrap=True, highlight=False)
-    console.print(f"Web UI: {outcome.web_url}", soft_wrap=True, highlight=False)
+    console.print(f"Web UI with buttons: {web_url}", soft_wrap=True, highlight=False)
     console.print(
         f"Logs are in {directory}. To stop the demo cluster, run:\n  kill {pids}", soft_wrap=True, highlight=False
     )

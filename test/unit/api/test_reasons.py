@@ -39,6 +39,7 @@ REPORTING_PACKAGES = (
     "demand",
     "ups",
     "maintenance",
+    "web",
 )
 
 

@@ -6,6 +6,7 @@ Every component runs as a separate process. This process acts as the user, who c
 from __future__ import annotations
 
 import json
+import re
 import time
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
@@ -47,6 +48,7 @@ _EXTRA_SECONDS_PER_KILL: Final = 8.0
 _POWER_OPERATION_SECONDS: Final = 80.0
 """Unscaled seconds that machines spend booting or shutting down in a run without kills. Kills are spread over them."""
 _TRANSITIONAL_PHASES: Final = (SlotPhase.PENDING, SlotPhase.BOOTING, SlotPhase.DRAINING)
+_URL: Final = re.compile(r"http://127\.0\.0\.1:\d+/dashboard\S*")
 OPERATOR_NAMESPACE: Final = names.DEFAULT_NAMESPACE
 LEASE_NAME: Final = "homelab-autoscaler"
 
@@ -92,14 +94,12 @@ class ScenarioResult:
     Attributes:
         seconds_until_leader: Seconds from the manager's start until it became the leader.
         manager_peak_mib: The manager's peak resident memory.
-        web_url: The URL of the manager's web UI.
     """
 
     endpoints: SandboxEndpoints
     snapshot: PoolSnapshot
     seconds_until_leader: float
     manager_peak_mib: float
-    web_url: str
 
 
 class Scenario(ABC):
@@ -162,15 +162,21 @@ class Scenario(ABC):
             self._apply_crds(client)
             address = f"127.0.0.1:{free_port()}"
             seconds_until_leader = self._start_manager(client, endpoints, address)
-            web_url = f"http://{address}{DASHBOARD}"
-            self._screen.info(f"Web UI: {web_url}")
+            self._screen.info(f"To watch in a browser (read-only): http://{address}{DASHBOARD}")
             self.run_steps(client, endpoints)
             manager = self._children.named("manager")
             return ScenarioResult(
-                endpoints, self._refresh_snapshot(client), seconds_until_leader, peak_memory_mib(manager.pid), web_url
+                endpoints, self._refresh_snapshot(client), seconds_until_leader, peak_memory_mib(manager.pid)
             )
         finally:
             client.close()
+
+    def start_dashboard(self, endpoints: SandboxEndpoints) -> str:
+        """Start a web UI with buttons and return its URL. Call this after `run`, because actions disturb the steps."""
+        flags = [f"--kubeconfig={endpoints.kubeconfig}", f"--namespace={pool.NAMESPACE}", "--address=127.0.0.1:0"]
+        child = self._children.start("dashboard", ["dashboard", *flags])
+        self._wait(lambda: _URL.search(child.tail()) is not None, "the web UI did not start", START_TIMEOUT)
+        return str(_URL.findall(child.tail())[0])
 
     def _manager_killer(self, client: Client) -> ManagerKiller:
         return ManagerKiller(

@@ -1,0 +1,144 @@
+"""The request bodies of the actions. Forms and JSON requests are both validated with these models.
+
+The names and docstrings of the models and their fields appear in the OpenAPI description.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Annotated, Final, Self
+
+from pydantic import BaseModel, ConfigDict, Field, ValidationError
+from pydantic.alias_generators import to_camel
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import abbreviate, parse_duration
+from homelab_autoscaler.actions.errors import InvalidInputError
+from homelab_autoscaler.actions.times import parse_future_time
+from homelab_autoscaler.zones import load_zone
+
+if TYPE_CHECKING:
+    from datetime import timedelta
+    from zoneinfo import ZoneInfo
+
+    from pydantic_core import ErrorDetails
+
+MAX_REASON_LENGTH: Final = 120
+"""Leaves room for the user's name in the 200 characters that a condition quotes."""
+_LOCAL_TIME: Final = re.compile(r"(\d{4}-\d\d-\d\d[T ])?\d?\d:\d\d(:\d\d)?")
+
+ShortText = Annotated[str, Field(max_length=64)]
+Reason = Annotated[str, Field(max_length=MAX_REASON_LENGTH, pattern=r"^[^\x00-\x1f\x7f]*$")]
+
+
+class ActionRequest(BaseModel):
+    """The fields that every action accepts."""
+
+    model_config = ConfigDict(
+        extra="forbid", strict=True, frozen=True, alias_generator=to_camel, use_attribute_docstrings=True
+    )
+
+    revision: ShortText | None = None
+    """The `revision` of a preview. The action is rejected if the object has changed since then."""
+    time_zone: ShortText | None = None
+    """An IANA time zone, such as Europe/Berlin, for an `until` without a UTC offset and for the times in messages."""
+
+    @classmethod
+    def parse(cls, values: object) -> Self:
+        """Validate a decoded request body, or raise InvalidInputError."""
+        try:
+            return cls.model_validate(values)
+        except ValidationError as error:
+            raise InvalidInputError(cls._describe(error.errors()[0])) from None
+
+    @classmethod
+    def field_names(cls) -> list[str]:
+        """Return the names of the fields as a client sends them."""
+        return [field.alias or name for name, field in cls.model_fields.items()]
+
+    @classmethod
+    def _describe(cls, error: ErrorDetails) -> str:
+        value = abbreviate(repr(error["input"]))
+        if not error["loc"]:
+            return f"the body {value} is not a JSON object. Send {{}} for an action without fields."
+        field = sanitize_message(abbreviate(str(error["loc"][0])))
+        problems = {
+            "extra_forbidden": f"unknown field. Remove it, or use one of these: {', '.join(cls.field_names())}",
+            "missing": 'this field is required. Use a duration, such as "90m"',
+            "string_pattern_mismatch": f"{value} contains a control character. Use one line of text",
+        }
+        return f"{field}: {problems.get(error['type'], f'{value} is invalid. ' + error['msg'])}."
+
+    @property
+    def zone(self) -> ZoneInfo | None:
+        """The value of `timeZone`. Raises InvalidInputError if the zone is unknown."""
+        try:
+            return None if self.time_zone is None else load_zone(self.time_zone)
+        except ValueError as error:
+            raise InvalidInputError(f"timeZone: {error}.") from None
+
+
+class _TimedRequest(ActionRequest):
+    duration: Annotated[ShortText | None, Field(alias="for")] = None
+    """A duration, such as 90m or 4h. Do not combine it with `until`."""
+    until: ShortText | None = None
+    """An RFC 3339 timestamp. With `timeZone`, also a local time, such as 18:00 or 2026-12-24T18:00."""
+
+    def end(self, now: datetime, max_ahead: timedelta) -> datetime | None:
+        """Return the time that `for` or `until` sets, or None without them. Raises InvalidInputError."""
+        if self.duration is not None and self.until is not None:
+            raise InvalidInputError("until: cannot be combined with `for`. Remove one of them.")
+        if self.until is not None:
+            return parse_future_time("until", self._with_offset(self.until.strip()), now, max_ahead, self.zone)
+        if self.duration is None:
+            return None
+        try:
+            parse_duration(self.duration)
+        except ValueError as error:
+            raise InvalidInputError(f"for: {error}") from None
+        return parse_future_time("for", self.duration, now, max_ahead)
+
+    def _with_offset(self, text: str) -> str:
+        """Add the UTC offset to a local date and time. Of a time that occurs twice, choose the later one."""
+        local_time, zone = _LOCAL_TIME.fullmatch(text), self.zone
+        if local_time is None:
+            return text
+        if zone is None:
+            raise InvalidInputError(f'until: "{text}" has no time zone. Add a UTC offset, or set `timeZone`.')
+        try:
+            local = datetime.fromisoformat(text).replace(tzinfo=zone, fold=1)
+            exists = local.astimezone(UTC).astimezone(zone) == local
+        except (ValueError, OverflowError):
+            return text  # A time of day, or an invalid date that the caller reports.
+        if not exists:
+            raise InvalidInputError(f"until: {text} is skipped by daylight saving time in {zone}. Use another time.")
+        return local.isoformat()
+
+
+class ClaimRequest(_TimedRequest):
+    """Without `for` and `until`, the machine stays on until it is released."""
+
+    force: bool = False
+    """Claim the machine even outside the windows of its schedule."""
+
+
+class FreezeRequest(_TimedRequest):
+    """Either `for` or `until` is required. A freeze lasts at most 7 days."""
+
+    reason: Reason = ""
+    """A note for other users."""
+
+
+class ReclaimRequest(ActionRequest):
+    """The fields of a reclaim."""
+
+    reason: Reason = ""
+    """A note for other users."""
+
+
+class ExtendRequest(ActionRequest):
+    """The fields of an extension."""
+
+    duration: Annotated[ShortText, Field(alias="for")]
+    """How much longer the window stays open, such as 90m or 4h."""

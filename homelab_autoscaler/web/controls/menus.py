@@ -1,0 +1,120 @@
+"""Builds the menu of a machine, a schedule or a pool from the actions that are possible and that the user may use."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple
+from urllib.parse import quote, urlencode
+
+from homelab_autoscaler.actions.access import Action
+from homelab_autoscaler.views.machine import group_by_slot
+from homelab_autoscaler.views.text import CommandBuilder
+from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject, Subject
+from homelab_autoscaler.web.controls.table import CONTROLS, POWER_ON, Control, Offer
+from homelab_autoscaler.web.urls import DASHBOARD
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+    from homelab_autoscaler.views.models import Action as Suggestion
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+    from homelab_autoscaler.web.auth import User
+
+
+class Entry(NamedTuple):
+    """A button that posts to `url` if `is_immediate`, and otherwise a link to the form at `url`."""
+
+    label: str
+    url: str
+    is_immediate: bool
+
+
+class Section(NamedTuple):
+    """The entries of one action. `title` is empty if there is only one entry."""
+
+    title: str
+    entries: tuple[Entry, ...]
+    command: str
+
+
+class Menu(NamedTuple):
+    """A menu. `name` is that of its subject. `is_primary` highlights a machine that can be powered on."""
+
+    label: str
+    name: str
+    is_primary: bool
+    sections: tuple[Section, ...]
+
+    def not_covered(self, suggestions: Iterable[Suggestion]) -> list[Suggestion]:
+        """Return the suggestions of an explanation for which the menu has no entry."""
+        covered = tuple(f"{CommandBuilder().program} {section.command} " for section in self.sections)
+        return [suggestion for suggestion in suggestions if not (suggestion.command or "").startswith(covered)]
+
+
+def build_menu(user: User, subject: Subject, back: str = "") -> Menu | None:
+    """Return the subject's menu, or None if it would be empty. A machine's menu includes its schedule's actions.
+
+    Args:
+        user: The user who sees the menu.
+        subject: What the actions apply to.
+        back: The machine whose page to return to after an action. Empty returns to the overview.
+    """
+    subjects: list[Subject] = [subject]
+    if isinstance(subject, MachineSubject) and subject.schedule:
+        subjects.append(subject.schedule)
+    offers = [(one, control, offer) for one in subjects for control, offer in _offers(user, one)]
+    if not offers:
+        return None
+    sections = tuple(_section(one, control, offer, back) for one, control, offer in offers)
+    is_primary = any(offer.label == POWER_ON for _, _, offer in offers)
+    return Menu(POWER_ON if is_primary else "Actions", subject.target.name, is_primary, sections)
+
+
+def overview_menus(
+    user: User, snapshot: PoolSnapshot, states: ScheduleStateCache
+) -> dict[tuple[type, str, str], Menu | None]:
+    """Return the menus of the overview by (subject type, namespace, name)."""
+    if not user.name:
+        return {}
+    at = snapshot.at
+    subjects: list[Subject] = [PoolSubject(group, at) for group in snapshot.groups]
+    subjects += [MachineSubject.of(objects, states) for objects in group_by_slot(snapshot)]
+    # The actions of the other schedules are in the menus of their machines.
+    subjects += [
+        ScheduleSubject(one, states.get(one, at), None, at) for one in snapshot.schedules if not one.spec.slot_ref
+    ]
+    return {(type(one), one.target.namespace, one.target.name): build_menu(user, one) for one in subjects}
+
+
+def action_url(control: Control[Any, Any], namespace: str, name: str, query: dict[str, str]) -> str:
+    """Return the URL of an action's form, to which its requests are also posted. Empty parameters are left out."""
+    path = control.path.format(namespace=quote(namespace, safe=""), name=quote(name, safe=""))
+    parameters = urlencode({key: value for key, value in query.items() if value})
+    return f"{DASHBOARD}{path}?{parameters}".rstrip("?")
+
+
+def implied_fields(subject: Subject, offer: Offer) -> dict[str, str]:
+    """Return the request fields that follow from the state that the user saw."""
+    return {"revision": subject.revision, "force": "true" if offer.force else ""}
+
+
+def _offers(user: User, subject: Subject) -> Iterator[tuple[Control[Any, Any], Offer]]:
+    for control in CONTROLS:
+        if isinstance(subject, control.subject):
+            offer = control.offer(subject)
+            if not isinstance(offer, Offer) or not control.is_permitted(user, subject):
+                continue
+            if not offer.force or user.may(Action.FORCE_CLAIM, subject.target):
+                yield control, offer
+
+
+def _section(subject: Subject, control: Control[Any, Any], offer: Offer, back: str) -> Section:
+    target, implied = subject.target, implied_fields(subject, offer)
+    entries = []
+    for choice in control.choices:
+        fields = None if offer.removes else choice.fields  # An action that removes pods always asks first.
+        query = {"back": back} if fields is None else {**fields, **implied, "back": back}
+        url = action_url(control, target.namespace, target.name, query)
+        entries.append(Entry(choice.label or offer.label, url, is_immediate=fields is not None))
+    title = f"{offer.label}, despite its schedule" if offer.force else offer.label
+    return Section(title if len(entries) > 1 else "", tuple(entries), control.command)

@@ -1,0 +1,218 @@
+"""Previews and performs actions for a user. Forms and JSON requests share this code."""
+
+from __future__ import annotations
+
+import threading
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import structlog
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import abbreviate
+from homelab_autoscaler.actions.base import Actor, Outcome
+from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.deadline import time_limit
+from homelab_autoscaler.runtime.errors import DeadlineExceededError, ForbiddenError, InvalidError
+from homelab_autoscaler.runtime.recorder.correlator import LruTable
+from homelab_autoscaler.views.base import JsonView
+from homelab_autoscaler.views.snapshot import snapshot_from_cache
+from homelab_autoscaler.views.text import sentence
+from homelab_autoscaler.web.controls.table import Control, Obstacle, Offer
+from homelab_autoscaler.web.visibility import RequestError, not_found, visible_namespace
+from homelab_autoscaler.zones import zone_or_utc
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+    from homelab_autoscaler.web.auth import User
+    from homelab_autoscaler.web.controls.subjects import Subject
+    from homelab_autoscaler.web.source import DataSource
+
+_log = structlog.get_logger("homelab_autoscaler.web")
+
+_TIME_LIMIT: Final = 30.0
+"""Total seconds allowed for the API requests of one action."""
+_REPEAT_SECONDS: Final = 10.0
+"""For this long, a repeated request, such as a double tap, gets the result of the first one."""
+_REMEMBERED_RESULTS: Final = 64
+_LOCKS: Final = 16
+_CACHE_WAIT_SECONDS: Final = 2.0
+_CACHE_POLL_SECONDS: Final = 0.02
+_FAILURES: Final = (RequestError, ActionError, ApiError, DeadlineExceededError)
+
+
+class Call(NamedTuple):
+    """A user's request for an action on a named object."""
+
+    user: User
+    control: Control[Any, Any]
+    namespace: str
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class PodPreview(JsonView):
+    """The pods that an action would remove."""
+
+    names: tuple[str, ...]
+    """NAMESPACE/NAME of the pods in the namespaces where the user may list pods."""
+    hidden: int
+    """The number of the other pods."""
+    incomplete: str
+    """Why there may be even more pods. Empty if there are none."""
+
+
+class Preview(NamedTuple):
+    """What an action would do now. `pods` is None if the action removes no pods."""
+
+    subject: Subject
+    offer: Offer
+    pods: PodPreview | None
+
+
+class _Result(NamedTuple):
+    outcome: Outcome
+    at: float
+
+
+class ActionRunner:
+    """Runs the entries of the action table. Its methods block, and are thread-safe."""
+
+    def __init__(self, source: DataSource, schedule_cache: ScheduleStateCache) -> None:
+        self._source = source
+        self._schedule_cache = schedule_cache
+        # Requests for one object run one after the other, so that the second sees the effect of the first.
+        self._locks = [(threading.Lock(), LruTable[_Result](_REMEMBERED_RESULTS)) for _ in range(_LOCKS)]
+
+    def preview(self, call: Call) -> Preview:
+        """Return what the action would do, or raise RequestError."""
+        try:
+            with time_limit(self._source.clock, _TIME_LIMIT):
+                subject = self._authorize(call, self._find(call))
+                offer = _require_offer(call, subject)
+                return Preview(subject, offer, self._preview_pods(call.user, offer))
+        except _FAILURES as error:
+            raise _as_request_error(error) from error
+
+    def perform(self, call: Call, values: object) -> Outcome:
+        """Perform the action with the decoded request body, and record the result. Raises RequestError."""
+        subject: Subject | None = None
+        try:
+            subject = self._find(call)
+            lock, results = self._locks[hash((call.namespace, call.name)) % _LOCKS]
+            with lock, time_limit(self._source.clock, _TIME_LIMIT):
+                return self._run_once(call, subject, values, results)
+        except _FAILURES as error:
+            rejection = _as_request_error(error)
+            self._record(call, subject, str(rejection), is_rejected=True)
+            raise rejection from error
+
+    def _run_once(self, call: Call, cached: Subject, values: object, results: LruTable[_Result]) -> Outcome:
+        user, control, clock = call.user, call.control, self._source.clock
+        subject = self._authorize(call, cached)
+        body = control.body.parse(values)
+        key = (user.key, control.path, subject.target.uid, body)
+        if body.revision not in {None, subject.revision}:
+            earlier = results.get(key)
+            if earlier is not None and clock.monotonic() - earlier.at < _REPEAT_SECONDS:
+                return earlier.outcome
+            raise ActionError(
+                f"nothing was changed, because {subject.noun} {call.name} has changed since it was shown to you. "
+                "Check its current state, and try again."
+            )
+        _require_offer(call, subject)
+        with user.actor(body.zone or zone_or_utc(subject.zone)) as actor:
+            outcome = control.run(actor, user, subject, body)
+        results.put(key, _Result(outcome, clock.monotonic()))
+        self._record(call, subject, "; ".join(outcome.messages), is_rejected=False)
+        self._wait_for_cache(call, subject.revision)
+        return outcome
+
+    def _find(self, call: Call) -> Subject:
+        snapshot = visible_namespace(self._source, call.user, call.namespace)
+        subject: Subject | None = call.control.subject.find(snapshot, call.namespace, call.name, self._schedule_cache)
+        if subject is None:
+            raise not_found(call.control.subject.noun, call.namespace, call.name)
+        return subject
+
+    def _authorize(self, call: Call, cached: Subject) -> Subject:
+        """Return the current subject. Only a user who may act on the cached one causes requests to read it."""
+        user, control = call.user, call.control
+        if control.is_permitted(user, cached):
+            subject = cached.read_again(self._source.client)
+            if control.is_permitted(user, subject):
+                return subject
+        denial = (
+            f'User "{user.name}" may not use the action "{control.action}" on {cached.noun} {call.name}. Ask an '
+            "administrator for a role that allows it."
+        )
+        read_only = "This web UI is read-only. Run `homelab-autoscaler dashboard` and open its URL, or set up sign-in."
+        raise RequestError(HTTPStatus.FORBIDDEN, denial if user.name else read_only)
+
+    def _preview_pods(self, user: User, offer: Offer) -> PodPreview | None:
+        if offer.removes is None:
+            return None
+        pods = offer.removes(Actor(self._source.client, self._source.clock))
+        if pods.names is None:
+            return PodPreview((), 0, "you may not list pods")
+        names = tuple(name for name in pods.names if user.may_list_pods(name.partition("/")[0]))
+        return PodPreview(names, len(pods.names) - len(names), pods.incomplete)
+
+    def _record(self, call: Call, subject: Subject | None, result: str, *, is_rejected: bool) -> None:
+        user, action, recorder = call.user.name, call.control.action, self._source.recorder
+        target = sanitize_message(abbreviate(f"{call.control.subject.collection}/{call.namespace}/{call.name}"))
+        log = _log.warning if is_rejected else _log.info
+        log(
+            "rejected an action" if is_rejected else "performed an action",
+            user=user,
+            action=str(action),
+            target=target,
+            result=result,
+        )
+        if recorder is None or subject is None or not user:
+            return
+        message = f'Action "{action}" by {sanitize_message(user)} in the web UI: {result}'
+        if is_rejected:
+            # The events of an object are rate limited, so a user who may not act must not be able to record many.
+            recorder.event(subject.target, "Warning", "ActionRejected", message, dedupe=(user, action))
+        else:
+            recorder.event(subject.target, "Normal", "ActionPerformed", message)
+
+    def _wait_for_cache(self, call: Call, old_revision: str) -> None:
+        """Wait briefly until the cache has the change, so that the next page shows it."""
+        source = self._source
+        deadline = source.clock.monotonic() + _CACHE_WAIT_SECONDS
+        while source.clock.monotonic() < deadline:
+            snapshot = snapshot_from_cache(source.cache, source.clock.now())
+            subject = call.control.subject.find(snapshot, call.namespace, call.name, self._schedule_cache)
+            if subject is None or subject.revision != old_revision:
+                return
+            source.clock.sleep(_CACHE_POLL_SECONDS)
+
+
+def _require_offer(call: Call, subject: Subject) -> Offer:
+    offer = call.control.offer(subject)
+    if isinstance(offer, Obstacle):
+        raise ActionError(f"{subject.noun} {call.name} {offer.text}.")
+    return offer
+
+
+def _as_request_error(error: Exception) -> RequestError:
+    text = sanitize_message(error.message if isinstance(error, ApiError) else str(error))
+    match error:
+        case RequestError():
+            return RequestError(error.status, text)
+        case InvalidInputError():
+            return RequestError(HTTPStatus.UNPROCESSABLE_ENTITY, text)
+        case ActionError():
+            return RequestError(HTTPStatus.CONFLICT, sentence(text))
+        case ForbiddenError() | InvalidError():
+            return RequestError(HTTPStatus.FORBIDDEN, f"The API server denied the request: {text}")
+        case ApiError(status=HTTPStatus.UNAUTHORIZED | HTTPStatus.NOT_FOUND | HTTPStatus.CONFLICT):
+            return RequestError(HTTPStatus(error.status), f"The API server rejected the request: {text}")
+    return RequestError(
+        HTTPStatus.SERVICE_UNAVAILABLE,
+        f"A request to the API server failed: {text.rstrip('.')}. Check the current state before you try again.",
+    )

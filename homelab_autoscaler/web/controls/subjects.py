@@ -1,0 +1,183 @@
+"""The subject of an action: a machine, a schedule or a pool, together with the state that its buttons depend on."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, ClassVar, Final, Self, TypeAlias
+
+from homelab_api import names
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.actions.reclaims import find_reclaim
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
+from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.views.machine import MachineObjects, find_machine
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+_REVISION_LENGTH: Final = 16
+
+
+def _digest(*state: object) -> str:
+    return hashlib.sha256(repr(state).encode()).hexdigest()[:_REVISION_LENGTH]
+
+
+def _pool_zone(group: Group | None) -> str:
+    return (group.spec.energy.time_zone if group and group.spec.energy else None) or "UTC"
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleSubject:
+    """A ScheduledMachine. Without a slot, it also stands for its Cluster API machine."""
+
+    collection: ClassVar[str] = "schedules"
+    noun: ClassVar[str] = "schedule"
+
+    target: ScheduledMachine
+    state: ScheduleState
+    slot: Node | None
+    at: datetime
+
+    @classmethod
+    def find(cls, snapshot: PoolSnapshot, namespace: str, name: str, states: ScheduleStateCache) -> Self | None:
+        """Return the named schedule, or None."""
+        schedule = next((one for one in snapshot.schedules if (one.namespace, one.name) == (namespace, name)), None)
+        if schedule is None:
+            return None
+        slot_name = schedule.spec.slot_ref.name if schedule.spec.slot_ref else None
+        slot = next((one for one in snapshot.slots if (one.namespace, one.name) == (namespace, slot_name)), None)
+        return cls(schedule, states.get(schedule, snapshot.at), slot, snapshot.at)
+
+    def read_again(self, client: Client) -> Self:
+        """Return the subject as the API server has it now."""
+        schedule = client.get(ScheduledMachine, self.target.name, self.target.namespace)
+        return replace(self, target=schedule, state=evaluate_schedule(schedule, self.at))
+
+    @property
+    def revision(self) -> str:
+        """Changes whenever an action on the subject would have a different effect."""
+        schedule, node = self.target, self.target.status.node_ref
+        override = schedule.metadata.annotations.get(ANNOTATION_OVERRIDE)
+        machine = (schedule.spec.slot_ref, node and node.uid, is_capi_reclaimed(schedule))
+        return _digest(schedule.uid, override, self.state.in_window, self.state.change, machine)
+
+    @property
+    def zone(self) -> str:
+        """The time zone to use if the user's is unknown."""
+        return str(self.state.calendar.zone) if self.state.calendar else "UTC"
+
+
+@dataclass(frozen=True, slots=True)
+class MachineSubject:
+    """A slot and its machine."""
+
+    collection: ClassVar[str] = "machines"
+    noun: ClassVar[str] = "machine"
+
+    objects: MachineObjects
+    schedule: ScheduleSubject | None
+
+    @classmethod
+    def of(cls, objects: MachineObjects, states: ScheduleStateCache) -> Self:
+        """Return the subject for a slot's objects."""
+        schedule, at = effective_schedule(objects.schedules), objects.at
+        return cls(objects, ScheduleSubject(schedule, states.get(schedule, at), objects.slot, at) if schedule else None)
+
+    @classmethod
+    def find(cls, snapshot: PoolSnapshot, namespace: str, name: str, states: ScheduleStateCache) -> Self | None:
+        """Return the named machine, or None."""
+        objects = find_machine(snapshot, namespace, name)
+        return cls.of(objects, states) if objects else None
+
+    def read_again(self, client: Client) -> Self:
+        """Return the subject with its slot, claims and reclaim as the API server has them now."""
+        cached = self.objects
+        slot = client.get(Node, self.target.name, self.target.namespace)
+        claims = list_claims_for_slots(client, slot.namespace, {slot.name}) if cached.has_read(NodeClaim) else ()
+        reclaim = find_reclaim(client, slot) if cached.has_read(NodeReclaim) else None
+        return replace(self, objects=replace(cached, slot=slot, claims=claims, reclaim=reclaim))
+
+    @property
+    def target(self) -> Node:
+        """The slot."""
+        return self.objects.slot
+
+    @property
+    def at(self) -> datetime:
+        """The time at which the subject was read."""
+        return self.objects.at
+
+    @property
+    def claim(self) -> NodeClaim | None:
+        """The claim that requests the machine. During a handover, this is the new one."""
+        requesting = [claim for claim in self.objects.claims if claim.wants_machine]
+        return min(requesting, key=lambda claim: (source_of(claim).yields_to_users, claim.name), default=None)
+
+    @property
+    def is_claimed_by_user(self) -> bool:
+        """Whether the action `claim` changes the end of a claim instead of creating one."""
+        return self.claim is not None and source_of(self.claim) in {MANUAL, MANUAL_POWER_ON}
+
+    @property
+    def revision(self) -> str:
+        """Changes whenever an action on the subject would have a different effect."""
+        claim, reclaim = self.claim, self.objects.reclaim
+        return _digest(
+            self.target.uid,
+            claim and (claim.uid, claim.spec.expires_at),
+            reclaim and (reclaim.uid, reclaim.deleting),
+        )
+
+    @property
+    def zone(self) -> str:
+        """The time zone to use if the user's is unknown."""
+        return _pool_zone(self.objects.group)
+
+
+@dataclass(frozen=True, slots=True)
+class PoolSubject:
+    """A Group."""
+
+    collection: ClassVar[str] = "pools"
+    noun: ClassVar[str] = "pool"
+
+    target: Group
+    at: datetime
+
+    @classmethod
+    def find(cls, snapshot: PoolSnapshot, namespace: str, name: str, _: ScheduleStateCache) -> Self | None:
+        """Return the named pool, or None."""
+        group = next((one for one in snapshot.groups if (one.namespace, one.name) == (namespace, name)), None)
+        return cls(group, snapshot.at) if group else None
+
+    def read_again(self, client: Client) -> Self:
+        """Return the subject as the API server has it now."""
+        return replace(self, target=client.get(Group, self.target.name, self.target.namespace))
+
+    @property
+    def is_frozen(self) -> bool:
+        """Whether a user has frozen the pool."""
+        freeze = FreezeAnnotation.read(self.target)
+        return freeze is not None and freeze.is_active(self.at)
+
+    @property
+    def revision(self) -> str:
+        """Changes whenever an action on the subject would have a different effect."""
+        return _digest(self.target.uid, self.target.metadata.annotations.get(names.ANNOTATION_FREEZE))
+
+    @property
+    def zone(self) -> str:
+        """The time zone to use if the user's is unknown."""
+        return _pool_zone(self.target)
+
+
+Subject: TypeAlias = MachineSubject | ScheduleSubject | PoolSubject

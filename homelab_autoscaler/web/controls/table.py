@@ -1,0 +1,374 @@
+"""The table of actions, from which the menus, the forms, the JSON routes and the OpenAPI description are built."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
+
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
+from homelab_api.v2alpha1 import DisplayStatus, NodeClaim
+from homelab_autoscaler.actions import claims, freezes, reclaims, schedules
+from homelab_autoscaler.actions.access import Action
+from homelab_autoscaler.actions.errors import ClosedWindowError, InvalidInputError
+from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
+from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.claim.transitions import can_hand_over_to_user
+from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
+from homelab_autoscaler.schedule.window import is_window_open
+from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.web.controls.bodies import (
+    ActionRequest,
+    ClaimRequest,
+    ExtendRequest,
+    FreezeRequest,
+    ReclaimRequest,
+)
+from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject, Subject
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.actions.base import Actor, Outcome
+    from homelab_autoscaler.web.auth import User
+
+S = TypeVar("S", bound=Subject)
+B = TypeVar("B", bound=ActionRequest)
+
+
+class Choice(NamedTuple):
+    """An entry of a menu.
+
+    Attributes:
+        label: The text of the entry. Empty uses the action's label.
+        fields: The request that the entry sends immediately. None opens the action's form.
+    """
+
+    label: str = ""
+    fields: dict[str, str] | None = None
+
+
+class Offer(NamedTuple):
+    """How an action is presented in its subject's current state.
+
+    Attributes:
+        label: A short imperative, such as "Power on".
+        effect: What the action does, in sentences.
+        removes: Lists the pods that the action removes. None if it removes none.
+        force: The machine's schedule is closed, so the request must set `force`.
+    """
+
+    label: str
+    effect: str
+    removes: Callable[[Actor], AffectedPods] | None = None
+    force: bool = False
+
+
+class Obstacle(NamedTuple):
+    """Why an action is not possible in its subject's current state. The text follows the subject's name."""
+
+    text: str
+
+
+@dataclass(frozen=True)
+class Control(Generic[S, B]):
+    """One action on one type of subject.
+
+    Attributes:
+        summary: One sentence for the OpenAPI description.
+        offer: Decides whether the action is possible now.
+        run: Performs the action. Raises ActionError or ApiError.
+        command: The CLI command that the buttons replace on a machine's page.
+    """
+
+    action: Action
+    subject: type[S]
+    summary: str
+    body: type[B]
+    offer: Callable[[S], Offer | Obstacle]
+    run: Callable[[Actor, User, S, B], Outcome]
+    choices: tuple[Choice, ...] = (Choice(),)
+    command: str = ""
+
+    @property
+    def path(self) -> str:
+        """The route, below the prefix of the pages or of the API."""
+        return f"/{self.subject.collection}/{{namespace}}/{{name}}/{self.action}"
+
+    def is_permitted(self, user: User, subject: S) -> bool:
+        """Return whether RBAC allows the user this action."""
+        # Changing the end of a claim is as powerful as releasing it.
+        if self.action is Action.CLAIM and isinstance(subject, MachineSubject) and subject.is_claimed_by_user:
+            return user.may(Action.CLAIM, subject.target) and user.may(Action.RELEASE, subject.target)
+        return user.may(self.action, subject.target)
+
+
+POWER_ON: Final = "Power on"
+_DRAINED: Final = "The machine is drained, which respects PodDisruptionBudgets, and then powered off."
+_RECLAIMED: Final = (
+    "The machine leaves the cluster immediately and is not powered on or off until it is returned. Its pods are "
+    "deleted with a grace period of one second, ignoring PodDisruptionBudgets."
+)
+_RETURNED: Final = "The machine can be used by the cluster again."
+_NOT_RECLAIMED: Final = Obstacle("is not reclaimed")
+_ALREADY_RECLAIMED: Final = Obstacle("is already reclaimed")
+
+
+def _claim_obstacle(machine: MachineSubject) -> str:
+    objects, slot = machine.objects, machine.target
+    holder = next((claim for claim in objects.claims if claim.active and not can_hand_over_to_user(claim)), None)
+    cut = find_power_cut(objects.group)
+    obstacles = (
+        (not objects.has_read(NodeClaim), "has claims that cannot be read. Ask for permission to list NodeClaims"),
+        (slot.deleting, "is being deleted"),
+        (objects.reclaim is not None, "is reclaimed. Return it first"),
+        (slot.status.display_status is DisplayStatus.UNMANAGED, "is not managed. Correct its slot first"),
+        (slot.spec.paused, "is paused. Set spec.paused of its slot to false"),
+        (cut and cut.forbids_claims, "stays off during the power cut. Try again when its pool has resumed"),
+        (machine.schedule and machine.schedule.state.kill_switch, "has a schedule whose spec.killSwitch is true"),
+        (holder and holder.deleting, "is shutting down. Try again when it is off"),
+        (holder, f"is already requested by {describe_requester(holder)}" if holder else ""),
+    )
+    return next((text for applies, text in obstacles if applies), "")
+
+
+def _offer_claim(machine: MachineSubject) -> Offer | Obstacle:
+    if machine.is_claimed_by_user and machine.objects.reclaim is None:
+        return Offer("Keep on", "The machine's claim gets a new end. After that, the machine is powered off.")
+    if obstacle := _claim_obstacle(machine):
+        return Obstacle(obstacle)
+    is_off = machine.target.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
+    is_closed = machine.schedule is not None and not machine.schedule.state.is_open
+    effect = "The machine stays on until its claim ends. Then it is drained and powered off."
+    return Offer(POWER_ON if is_off else "Keep on", effect, force=is_closed)
+
+
+def _claim(actor: Actor, _: User, machine: MachineSubject, body: ClaimRequest) -> Outcome:
+    expires_at = body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION)
+    try:
+        return claims.claim(actor, machine.target, expires_at, force=body.force)
+    except ClosedWindowError as error:
+        raise ClosedWindowError(f"{error} Extend the schedule, or set `force` to true.") from None
+
+
+def _offer_release(machine: MachineSubject) -> Offer | Obstacle:
+    slot, claim = machine.target, machine.claim
+    if claim is not None:
+        effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
+        return Offer("Release", effect, lambda actor: pods_to_evict(actor, slot))
+    if ShedRecord.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
+        return Offer("Release", "The operator does not claim the machine again after its power cut or failed boot.")
+    return Obstacle("has no claim to release")
+
+
+def _offer_reclaim(machine: MachineSubject) -> Offer | Obstacle:
+    if machine.objects.reclaim is not None:
+        return _ALREADY_RECLAIMED
+    if machine.target.deleting:
+        return Obstacle("is being deleted")
+    return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, machine.target))
+
+
+def _offer_return(machine: MachineSubject) -> Offer | Obstacle:
+    reclaim = machine.objects.reclaim
+    return _NOT_RECLAIMED if reclaim is None or reclaim.deleting else Offer("Return", _RETURNED)
+
+
+def _return(actor: Actor, user: User, machine: MachineSubject, _: ActionRequest) -> Outcome:
+    forbidden = [schedule for schedule in machine.objects.schedules if not user.may(Action.FOLLOW, schedule)]
+    outcome = reclaims.return_machine(actor, machine.target, keep_disabled=bool(forbidden))
+    for schedule in forbidden:
+        if ANNOTATION_RECLAIM_DISABLED in schedule.metadata.annotations:
+            outcome.warn(f'schedule "{schedule.name}" stays disabled, because you may not change it')
+    return outcome
+
+
+def _offer_capi_reclaim(schedule: ScheduleSubject) -> Offer | Obstacle:
+    target = schedule.target
+    if target.spec.slot_ref is not None:
+        return Obstacle(f"has a slot. Reclaim the machine {target.spec.slot_ref.name} instead")
+    if is_capi_reclaimed(target):
+        return _ALREADY_RECLAIMED
+    if target.status.node_ref is None:
+        return Obstacle("has no machine in the cluster")
+    if target.status.workload_cluster is not None:  # The web UI does not connect to other clusters for a user.
+        return Obstacle(f"is in a workload cluster. Run `homelab-autoscaler reclaim sm/{target.name}` instead")
+    return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, target))
+
+
+def _offer_capi_return(schedule: ScheduleSubject) -> Offer | Obstacle:
+    if (slot := schedule.target.spec.slot_ref) is not None:
+        return Obstacle(f"has a slot. Return the machine {slot.name} instead")
+    return Offer("Return", _RETURNED) if is_capi_reclaimed(schedule.target) else _NOT_RECLAIMED
+
+
+def _scheduled_pods(schedule: ScheduleSubject) -> Callable[[Actor], AffectedPods]:
+    if schedule.target.status.workload_cluster is not None:
+        return lambda _: AffectedPods((), incomplete="the web UI does not list the pods of a workload cluster")
+    return lambda actor: pods_to_evict(actor, schedule.slot or schedule.target)
+
+
+def _override_obstacle(schedule: ScheduleSubject) -> Obstacle | None:
+    state = schedule.state
+    if not state.in_effect or schedule.target.deleting:
+        return Obstacle("is not in effect. Enable it, and turn off spec.killSwitch")
+    if state.calendar is None:
+        return Obstacle(f"cannot be evaluated: {state.blocking_error or 'its schedule provider has not answered'}")
+    return None
+
+
+def _offer_extend(schedule: ScheduleSubject) -> Offer | Obstacle:
+    state = schedule.state
+    if obstacle := _override_obstacle(schedule):
+        return obstacle
+    if not state.in_window:
+        return Offer("Open the schedule", "A window opens now.")
+    if state.change is None and not schedule.target.spec.schedule.is_reference:
+        return Obstacle("has a window that never closes")
+    return Offer("Extend the schedule", "The open window closes later.")
+
+
+def _offer_skip(schedule: ScheduleSubject) -> Offer | Obstacle:
+    if obstacle := _override_obstacle(schedule):
+        return obstacle
+    if schedule.state.change is None or schedule.target.spec.schedule.is_reference:
+        return Obstacle("has no window with a known end")
+    if schedule.state.in_window:
+        return Offer("Skip this window", f"The open window closes now. {_DRAINED}", _scheduled_pods(schedule))
+    return Offer("Skip the next window", "The machine does not join the cluster in the next window.")
+
+
+def _offer_follow(schedule: ScheduleSubject) -> Offer | Obstacle:
+    state = schedule.state
+    if state.override is None or state.calendar is None:
+        return Obstacle("is neither extended nor skipped")
+    label = "Undo the extension" if state.override.open else "Undo the skip"
+    if state.is_open and not is_window_open(state.calendar, schedule.at, None):
+        return Offer(label, f"The window closes now. {_DRAINED}", _scheduled_pods(schedule))
+    return Offer(label, "The machine follows its schedule again.")
+
+
+def _offer_freeze(pool: PoolSubject) -> Offer:
+    effect = "No machine of the pool is drained or powered on or off until the freeze ends."
+    return Offer("Change the freeze" if pool.is_frozen else "Freeze", effect)
+
+
+def _freeze(actor: Actor, _: User, pool: PoolSubject, body: FreezeRequest) -> Outcome:
+    until = body.end(actor.clock.now(), MAX_FREEZE_DURATION)
+    if until is None:
+        raise InvalidInputError('until: a freeze needs an end. Set `until`, or set `for` to a duration such as "2h".')
+    return freezes.freeze(actor, pool.target, until, body.reason)
+
+
+def _offer_unfreeze(pool: PoolSubject) -> Offer | Obstacle:
+    return Offer("Unfreeze", "Pending power operations resume.") if pool.is_frozen else Obstacle("is not frozen")
+
+
+_HOURS: Final = (Choice("1 h", {"for": "1h"}), Choice("4 h", {"for": "4h"}))
+_IMMEDIATELY: Final = (Choice(fields={}),)
+
+CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
+    Control(
+        Action.CLAIM,
+        MachineSubject,
+        "Power a machine on, or change the end of a user's claim.",
+        ClaimRequest,
+        _offer_claim,
+        _claim,
+        (*_HOURS, Choice("Until a time"), Choice("Until released", {})),
+        command="claim",
+    ),
+    Control(
+        Action.RELEASE,
+        MachineSubject,
+        "Release a machine's claim, which drains the machine and powers it off.",
+        ActionRequest,
+        _offer_release,
+        lambda actor, _, machine, __: claims.release(actor, machine.claim or machine.target),
+        command="unclaim",
+    ),
+    Control(
+        Action.RECLAIM,
+        MachineSubject,
+        "Take a machine out of the cluster immediately, and leave it powered on.",
+        ReclaimRequest,
+        _offer_reclaim,
+        lambda actor, _, machine, body: reclaims.reclaim(actor, machine.target, body.reason),
+        command="reclaim",
+    ),
+    Control(
+        Action.RETURN,
+        MachineSubject,
+        "Return a reclaimed machine to its pool.",
+        ActionRequest,
+        _offer_return,
+        _return,
+        _IMMEDIATELY,
+        command="return",
+    ),
+    Control(
+        Action.EXTEND,
+        ScheduleSubject,
+        "Extend the open window of a schedule, or open one now.",
+        ExtendRequest,
+        _offer_extend,
+        lambda actor, _, schedule, body: schedules.extend(
+            actor, schedule.target, schedules.parse_extension("for", body.duration)
+        ),
+        _HOURS,
+    ),
+    Control(
+        Action.SKIP,
+        ScheduleSubject,
+        "Close the open window of a schedule now, or skip the next one.",
+        ActionRequest,
+        _offer_skip,
+        lambda actor, _, schedule, __: schedules.skip(actor, schedule.target),
+    ),
+    Control(
+        Action.FOLLOW,
+        ScheduleSubject,
+        "Undo an extension or a skip.",
+        ActionRequest,
+        _offer_follow,
+        lambda actor, _, schedule, __: schedules.follow(actor, schedule.target),
+        _IMMEDIATELY,
+    ),
+    Control(
+        Action.RECLAIM,
+        ScheduleSubject,
+        "Take a Cluster API machine out of the cluster immediately.",
+        ReclaimRequest,
+        _offer_capi_reclaim,
+        lambda actor, _, schedule, body: reclaims.reclaim(actor, schedule.target, body.reason),
+    ),
+    Control(
+        Action.RETURN,
+        ScheduleSubject,
+        "Return a reclaimed Cluster API machine.",
+        ActionRequest,
+        _offer_capi_return,
+        lambda actor, _, schedule, __: reclaims.return_machine(actor, schedule.target),
+        _IMMEDIATELY,
+    ),
+    Control(
+        Action.UNFREEZE,
+        PoolSubject,
+        "End the freeze of a pool.",
+        ActionRequest,
+        _offer_unfreeze,
+        lambda actor, _, pool, __: freezes.unfreeze(actor, pool.target),
+        _IMMEDIATELY,
+    ),
+    Control(
+        Action.FREEZE,
+        PoolSubject,
+        "Freeze a pool, so that no machine is drained or powered on or off.",
+        FreezeRequest,
+        _offer_freeze,
+        _freeze,
+    ),
+)
+"""In the order of the menus."""

@@ -1,0 +1,376 @@
+"""The actions of the web UI and the JSON API, tested over HTTP against the objects that they leave."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+from zoneinfo import ZoneInfo
+
+import jsonschema_rs
+import pytest
+import structlog.testing
+from sample_homelab import SCHEDULE_VERSION, ZONE
+from web_site import GROUPS, READ, WebClient, create_user
+
+from homelab_api import names
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_autoscaler.actions import schedules
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
+from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.web.controls.bodies import ClaimRequest
+from homelab_autoscaler.web.endpoints import openapi
+
+pytestmark = pytest.mark.any_control_plane
+
+POWER_ON = ["1 h", "4 h", "Until a time…", "Until released"]
+
+
+def get(homelab, kind, name, version="infra.homecluster.dev/v2alpha1"):
+    response = homelab.plane.client.request("GET", f"{homelab.path(kind, version)}/{name}")
+    return response.json() if response.status == 200 else None
+
+
+def claims(homelab, machine):
+    items = homelab.plane.client.list(homelab.path("NodeClaim"))["items"]
+    return [claim for claim in items if claim["spec"]["slotRef"]["name"] == machine]
+
+
+def hours_until(timestamp):
+    return round((datetime.fromisoformat(timestamp) - datetime.now(UTC)) / timedelta(hours=1))
+
+
+def override(homelab, name):
+    return (
+        get(homelab, "ScheduledMachine", name, SCHEDULE_VERSION)["metadata"]
+        .get("annotations", {})
+        .get(ANNOTATION_OVERRIDE)
+    )
+
+
+def wait_for_menu(homelab, client, key, label):
+    return homelab.plane.eventually(lambda: label in (menu := client.menu(key)) and menu, f"the entry {label}")
+
+
+def add_schedule(homelab, name, *, is_open, status=None, **spec):
+    """Create a schedule whose daily window of three hours is open now, or opens in about five hours."""
+    start = datetime.now(UTC).hour + (-1 if is_open else 5)
+    hours = [str((start + offset) % 24) for offset in range(3)]
+    schedule = {"daysOfWeek": ["mon-sun"], "hoursOfDay": hours, "timezone": "UTC"}
+    spec = spec or {"slotRef": {"name": name}}
+    homelab.put("ScheduledMachine", name, status, version=SCHEDULE_VERSION, spec={"schedule": schedule, **spec})
+
+
+def add_pod(homelab, machine):
+    spec = {"containers": [{"name": "app", "image": "app"}], "nodeName": machine}
+    homelab.put("Pod", f"on-{machine}", version="v1", spec=spec)
+
+
+@pytest.mark.parametrize(
+    ("key", "labels"),
+    [
+        ("machine/homelab/rack-1", ["Release…", "Reclaim…"]),  # Cluster Autoscaler has claimed it.
+        ("machine/homelab/rack-2", [*POWER_ON, "Release…", "Reclaim…"]),  # A user has claimed it.
+        ("machine/homelab/rack-4", [*POWER_ON, "Reclaim…"]),
+        ("machine/homelab/desk-1", [*POWER_ON, "Reclaim…", "Skip the next window…"]),
+        ("machine/homelab/desk-2", ["Return"]),
+        ("pool/homelab/rack", ["Freeze…"]),
+    ],
+)
+def test_menu_has_the_actions_that_fit_the_state(alice, key, labels):
+    assert list(alice.menu(key)) == labels
+
+
+def test_shed_pool_offers_no_power_on_and_rejects_it(homelab, alice):
+    with homelab.power_cut():
+        homelab.report("Group", "rack", {"ups": {"state": "Shedding"}})
+        homelab.plane.eventually(lambda: "1 h" not in alice.menu("machine/homelab/rack-4"), "no button")
+        response = alice.act("machines/homelab/rack-4/claim")
+    assert (response.status, claims(homelab, "rack-4")) == (409, [])
+    assert "power cut" in response.json["error"]
+    wait_for_menu(homelab, alice, "machine/homelab/rack-4", "1 h")
+
+
+def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, alice, machine):
+    key = f"machine/homelab/{machine}"
+    response = alice.submit(alice.menu(key)["1 h"])
+    (created,) = claims(homelab, machine)
+    assert (response.status, created["spec"]["requestedBy"]) == (303, "alice")
+    assert hours_until(created["spec"]["expiresAt"]) == 1
+    assert f"created for {machine}; expires" in response.text
+    assert "Release…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
+    assert "created for" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
+    page = f"/dashboard/machines/homelab/{machine}"
+    assert "requested by a user (alice)" in alice.get(page).text
+    assert "homelab-autoscaler unclaim" not in alice.get(page).text
+    assert alice.submit(alice.menu("machine", page)["4 h"]).headers["Location"].startswith(page)
+    assert hours_until(claims(homelab, machine)[0]["spec"]["expiresAt"]) == 4
+    alice.submit(alice.menu("machine", page)["Until released"])
+    (changed,) = claims(homelab, machine)
+    assert (changed["metadata"]["uid"], changed["spec"].get("expiresAt")) == (created["metadata"]["uid"], None)
+
+
+def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, alice, machine):
+    text, url = alice.open_form(alice.menu(f"pool/homelab/{machine}")["Freeze…"])
+    assert f'class="zone">{ZONE}<' in text
+    response = alice.submit(url, until="2020-01-01T10:00", reason="new switch", timeZone="Asia/Tokyo")
+    assert response.status == 422
+    for expected in ("is in the past", 'value="new switch"', 'class="zone">Asia/Tokyo<', "aria-invalid"):
+        assert expected in response.text
+    assert "annotations" not in get(homelab, "Group", machine)["metadata"]
+    end = (datetime.now(ZoneInfo("Asia/Tokyo")) + timedelta(hours=3)).replace(second=0, microsecond=0)
+    response = alice.submit(url, until=f"{end:%Y-%m-%dT%H:%M}", reason="new switch", timeZone="Asia/Tokyo")
+    assert f"{end:%H:%M} JST" in response.text
+    freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
+    assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, "new switch (by alice)")
+    assert "new switch (by alice)" in alice.get(f"/dashboard/machines/homelab/{machine}").text
+    assert "is frozen until" in alice.act(f"machines/homelab/{machine}/claim").json["warnings"][0]
+    alice.submit(alice.menu(f"pool/homelab/{machine}")["Unfreeze"])
+    freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
+    assert hours_until(freeze["until"]) == 0
+
+
+def test_claim_in_a_dry_run_warns_that_nothing_is_powered_on(homelab, alice, machine):
+    condition = {
+        "type": "Frozen",
+        "status": "True",
+        "reason": "DryRun",
+        "message": "",
+        "lastTransitionTime": homelab.ago(0),
+    }
+    homelab.report("Group", machine, {"conditions": [condition]})
+    assert "until the dry run ends" in alice.act(f"machines/homelab/{machine}/claim").json["warnings"][0]
+
+
+def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
+    now, year = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=366)
+    repeated = ClaimRequest.parse({"until": "2026-10-25T02:30", "timeZone": ZONE})
+    assert repeated.end(now, year) == datetime(2026, 10, 25, 1, 30, tzinfo=UTC)
+    with pytest.raises(InvalidInputError, match="skipped by daylight saving time"):
+        ClaimRequest.parse({"until": "2026-03-29T02:30", "timeZone": ZONE}).end(now, year)
+
+
+def test_confirmation_lists_the_pods_and_does_not_release_a_later_claim(homelab, alice, machine):
+    add_pod(homelab, machine)
+    alice.act(f"machines/homelab/{machine}/claim")
+    link = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Release…")["Release…"]
+    text, stale_url = alice.open_form(link)
+    assert f"homelab/on-{machine}" in text
+    (first,) = claims(homelab, machine)
+    homelab.remove("NodeClaim", first["metadata"]["name"])
+    assert alice.act(f"machines/homelab/{machine}/claim").status == 200  # This claim has the same name.
+    for url in (stale_url, link):  # The link has no revision at all.
+        assert "has changed since it was shown" in alice.submit(url).text
+        assert len(claims(homelab, machine)) == 1
+    assert "will be drained and powered off" in alice.submit(alice.open_form(link)[1]).text
+    assert claims(homelab, machine) == []
+
+
+def test_simultaneous_and_repeated_requests_extend_a_schedule_once(homelab, alice, machine):
+    add_schedule(homelab, machine, is_open=False)
+    url = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Skip the next window…")["4 h"]
+    with ThreadPoolExecutor(3) as pool:
+        responses = list(pool.map(lambda _: alice.submit(url), range(3)))
+    assert [response.status for response in responses] == [303] * 3
+    assert "is kept open until" in alice.submit(url).text
+    assert hours_until(override(homelab, machine).partition("/")[0]) == 4
+
+
+def test_extension_is_not_applied_on_top_of_one_from_another_replica(homelab, alice, machine):
+    add_schedule(homelab, machine, is_open=False)
+    with connected(str(homelab.plane.kubeconfig)) as (client, _, clock):
+        read_by_both = client.get(ScheduledMachine, machine, "homelab")
+        schedules.extend(Actor(client, clock), read_by_both, timedelta(hours=4))
+        with pytest.raises(ActionError, match="another client"):
+            schedules.extend(Actor(client, clock), read_by_both, timedelta(hours=4))
+    assert hours_until(override(homelab, machine).partition("/")[0]) == 4
+
+
+def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, machine):
+    add_schedule(homelab, machine, is_open=True)
+    add_pod(homelab, machine)
+    key = f"machine/homelab/{machine}"
+    text, url = alice.open_form(wait_for_menu(homelab, alice, key, "Skip this window…")["Skip this window…"])
+    assert (f"homelab/on-{machine}" in text, override(homelab, machine)) == (True, None)
+    alice.submit(url)
+    skipped = override(homelab, machine)
+    alice.submit(url)
+    assert (skipped.endswith("/off"), override(homelab, machine)) == (True, skipped)
+    alice.submit(alice.menu(key)["Undo the skip"])
+    assert override(homelab, machine) is None
+
+
+def test_closed_schedule_needs_force_and_undoing_an_extension_asks_first(homelab, alice, machine):
+    add_schedule(homelab, machine, is_open=False)
+    key = f"machine/homelab/{machine}"
+    menu = wait_for_menu(homelab, alice, key, "Skip the next window…")
+    response = alice.act(f"machines/homelab/{machine}/claim")
+    assert (response.status, claims(homelab, machine)) == (409, [])
+    assert "`force`" in response.json["error"]
+    alice.submit(menu["Until released"])
+    assert len(claims(homelab, machine)) == 1
+    alice.act(f"schedules/homelab/{machine}/extend", {"for": "1h"})
+    wait_for_menu(homelab, alice, key, "Undo the extension…")
+
+
+def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, machine):
+    reclaims = {"apiGroups": GROUPS, "resources": ["nodereclaims"]}
+    own = reclaims | {"verbs": ["reclaim", "delete"], "resourceNames": [machine]}
+    owner = WebClient(port, create_user(homelab.plane, machine, READ, reclaims | {"verbs": ["create"]}, own))
+    add_pod(homelab, machine)
+    assert owner.menu("machine/homelab/rack-4") == {}
+    assert owner.act("machines/homelab/rack-4/reclaim").status == 403
+    (link,) = owner.menu(f"machine/homelab/{machine}").values()
+    text, url = owner.open_form(link)
+    assert ("1 pod that you may not list" in text, f"on-{machine}" in text) == (True, False)
+    owner.submit(url, reason="games")
+    assert get(homelab, "NodeReclaim", machine)["spec"]["reason"] == f"games (by {machine})"
+    assert f"games (by {machine})" in owner.get(f"/dashboard/machines/homelab/{machine}").text
+    assert "Return it first" in alice.act(f"machines/homelab/{machine}/claim").json["error"]
+    add_schedule(homelab, machine, is_open=True, slotRef={"name": machine}, enabled=False)
+    disabled = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: "reclaim"}}}
+    homelab.plane.client.patch(f"{homelab.path('ScheduledMachine', SCHEDULE_VERSION)}/{machine}", disabled)
+    homelab.report("ScheduledMachine", machine, {"message": "disabled by a reclaim"}, SCHEDULE_VERSION)
+    homelab.plane.eventually(lambda: "disabled by a reclaim" in owner.get("/dashboard").text, "the schedule")
+    assert "stays disabled" in owner.submit(owner.menu(f"machine/homelab/{machine}")["Return"]).text
+    assert get(homelab, "NodeReclaim", machine) is None
+
+
+def test_user_who_may_only_create_claims_cannot_change_the_end_of_one(homelab, port):
+    create = {"apiGroups": GROUPS, "resources": ["nodeclaims"], "verbs": ["create"]}
+    user = WebClient(port, create_user(homelab.plane, "starter", READ, create))
+    assert (list(user.menu("machine/homelab/rack-4")), user.menu("machine/homelab/rack-2")) == (POWER_ON, {})
+    assert user.menu("machine/homelab/desk-1") == {}, "overriding its schedule needs the verb force"
+    assert 'User "starter" may not' in user.act("machines/homelab/rack-2/claim", {"for": "1m"}).json["error"]
+
+
+def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, machine, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.controls.runner._CACHE_WAIT_SECONDS", 0)  # No operator reports it.
+    node = homelab.put("Node", machine, version="v1")
+    reference = {"apiVersion": "v1", "kind": "Node", "name": machine, "uid": node["metadata"]["uid"]}
+    templates = {
+        "bootstrapSpec": {"apiVersion": "bootstrap.cluster.x-k8s.io/v1beta1", "kind": "K0sWorkerConfig", "spec": {}},
+        "infrastructureSpec": {
+            "apiVersion": "infrastructure.cluster.x-k8s.io/v1beta1",
+            "kind": "RemoteMachine",
+            "spec": {},
+        },
+    }
+    add_schedule(homelab, machine, is_open=True, status={"nodeRef": reference}, clusterName="lab", **templates)
+    key = f"schedule/homelab/{machine}"
+    homelab.plane.eventually(lambda: f"menu/{key}" in alice.get("/dashboard").text, "the schedule")
+    menu = wait_for_menu(homelab, alice, key, "Reclaim…")
+    assert list(menu) == ["1 h", "4 h", "Skip this window…", "Reclaim…"]
+    workload = {"secretName": "lab-kubeconfig", "serverHash": "0" * 16}
+    homelab.report("ScheduledMachine", machine, {"workloadCluster": workload}, SCHEDULE_VERSION)
+    assert f"reclaim sm/{machine}" in alice.act(f"schedules/homelab/{machine}/reclaim").json["error"]
+    homelab.report("ScheduledMachine", machine, {"workloadCluster": None}, SCHEDULE_VERSION)
+    alice.submit(alice.open_form(menu["Reclaim…"])[1], reason="")
+    annotations = get(homelab, "Node", machine, "v1")["metadata"]["annotations"]
+    homelab.remove("Node", machine, "v1")
+    assert annotations[names.ANNOTATION_RECLAIM_REASON] == "by alice"
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "status", "error"),
+    [
+        ("machines/homelab/rack-4/claim", '{"for": "soon"}', 422, 'for: duration "soon" is invalid: use'),
+        ("machines/homelab/rack-4/claim", '{"for": "-1h"}', 422, "for: "),
+        ("machines/homelab/rack-4/claim", '{"for": ""}', 422, "for: "),
+        ("machines/homelab/rack-4/claim", '{"for": 1}', 422, "for: 1 is invalid"),
+        ("machines/homelab/rack-4/claim", '{"for": "9000h"}', 422, "for: 9000h is more than"),
+        ("machines/homelab/rack-4/claim", '{"for": "1h", "until": "2h"}', 422, "until: cannot be combined"),
+        ("machines/homelab/rack-4/claim", '{"until": "18:00"}', 422, 'until: "18:00" has no time zone'),
+        ("machines/homelab/rack-4/claim", '{"until": "9999-12-31T23:59:59-12:00"}', 422, "until: "),
+        ("machines/homelab/rack-4/claim", '{"until": "0001-01-01T00:00", "timeZone": "Asia/Tokyo"}', 422, "until: "),
+        ("machines/homelab/rack-4/claim", '{"timeZone": "../x"}', 422, 'timeZone: unknown time zone "../x"'),
+        ("machines/homelab/rack-4/claim", '{"duration": "1h"}', 422, "duration: unknown field. Remove it, or use"),
+        ("machines/homelab/rack-4/claim", '{"force": "yes"}', 422, "force: 'yes' is invalid"),
+        ("machines/homelab/rack-4/claim", "[]", 422, "is not a JSON object"),
+        ("machines/homelab/rack-4/claim", "{", 400, "not valid JSON"),
+        pytest.param("machines/homelab/rack-4/claim", "[" * 9000, 400, "not valid JSON", id="nested"),
+        ("machines/homelab/rack-4/claim?for=1h", "{}", 400, "no query parameters"),
+        ("machines/homelab/rack-4/claim", '{"revision": "old"}', 409, "has changed"),
+        ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u001b"}', 422, "reason: "),
+        ("machines/homelab/rack-4/reclaim", '{"reason": "\\ud800"}', 422, "reason: "),
+        ("machines/homelab/rack-4/release", "{}", 409, "has no claim"),
+        ("machines/homelab/rack-4/return", "{}", 409, "is not reclaimed"),
+        ("machines/homelab/rack-1/claim", "{}", 409, "already requested by Cluster Autoscaler"),
+        ("machines/homelab/rack-9/claim", "{}", 404, 'no machine "rack-9"'),
+        ("machines/homelab/rack-4/explode", "{}", 404, "Unknown path"),
+        ("pools/homelab/rack/freeze", "{}", 422, "until: a freeze needs an end"),
+        ("pools/homelab/rack/freeze", '{"for": "200h"}', 422, "for: 200h is more than"),
+        ("schedules/homelab/builds/extend", "{}", 422, "for: this field is required"),
+        ("schedules/homelab/builds/extend", '{"for": "1s"}', 422, "must be between"),
+        ("schedules/homelab/builds/reclaim", "{}", 409, "Reclaim the machine desk-1 instead"),
+    ],
+)
+def test_bad_request_gets_a_clear_error_and_changes_nothing(homelab, alice, path, body, status, error):
+    def objects():
+        paths = [
+            *map(homelab.path, ("NodeClaim", "NodeReclaim", "Group")),
+            homelab.path("ScheduledMachine", SCHEDULE_VERSION),
+        ]
+        return [homelab.plane.client.list(path)["items"] for path in paths]
+
+    before = objects()
+    response = alice.request("POST", f"/api/v1/{path}", body)
+    assert (response.status, objects()) == (status, before)
+    assert error in response.json["error"]
+
+
+def test_policy_denial_is_shown_logged_and_recorded_like_a_success(homelab, alice, machine):
+    path, metadata = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic", {"name": machine}
+    rule = {"apiGroups": GROUPS, "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["nodereclaims"]}
+    check = {"expression": f"object.metadata.name != '{machine}'", "message": "not during the backup"}
+    policy = {"matchConstraints": {"resourceRules": [rule]}, "validations": [check]}
+    client = homelab.plane.client
+    client.create(f"{path}ies", {"metadata": metadata, "spec": policy})
+    client.create(
+        f"{path}ybindings", {"metadata": metadata, "spec": {"policyName": machine, "validationActions": ["Deny"]}}
+    )
+    probe = {
+        "apiVersion": f"{GROUPS[0]}/v2alpha1",
+        "kind": "NodeReclaim",
+        "metadata": metadata,
+        "spec": {"slotRef": metadata},
+    }
+    homelab.plane.eventually(
+        lambda: (
+            "backup" in client.request("POST", homelab.path("NodeReclaim"), body=probe, query={"dryRun": "All"}).text
+        ),
+        "the policy",
+    )
+    with structlog.testing.capture_logs() as logs:
+        response = alice.submit(alice.open_form(f"/dashboard/machines/homelab/{machine}/reclaim")[1], reason="")
+        alice.act(f"machines/homelab/{machine}/claim")
+    assert (response.status, "not during the backup" in response.text) == (403, True)
+    assert [(line["event"], line["user"], line["action"]) for line in logs if "action" in line] == [
+        ("rejected an action", "alice", "reclaim"),
+        ("performed an action", "alice", "claim"),
+    ]
+
+    def recorded():
+        events = client.list(homelab.path("Event", "v1"))["items"]
+        found = {event["reason"]: event["message"] for event in events if event["involvedObject"]["name"] == machine}
+        return len(found) == 2 and found
+
+    events = homelab.plane.eventually(recorded, "both events")
+    assert events["ActionRejected"].endswith("not during the backup")
+    assert events["ActionPerformed"].startswith('Action "claim" by alice')
+
+
+def test_responses_match_the_served_openapi_description(homelab, alice, machine):
+    description = alice.get("/api/v1/openapi.json").json
+    assert description == openapi()
+    add_pod(homelab, machine)
+    path = f"machines/homelab/{machine}"
+    claimed, preview = alice.act(f"{path}/claim"), alice.preview(f"{path}/release")
+    assert preview.json["pods"] == {"names": [f"homelab/on-{machine}"], "hidden": 0, "incomplete": ""}
+    assert len(claims(homelab, machine)) == 1
+    assert alice.act(f"{path}/release", {"revision": preview.json["revision"]}).status == 200
+    assert claims(homelab, machine) == []
+    documents = {"ActionResult": claimed, "ActionPreview": preview, "Error": alice.act(f"{path}/release")}
+    for name, response in (documents | {"Pool": alice.get("/api/v1/pool")}).items():
+        jsonschema_rs.validate(
+            {"components": description["components"], "$ref": f"#/components/schemas/{name}"}, response.json
+        )

@@ -1,0 +1,86 @@
+"""A user sees only the namespaces that they may read, and only the buttons that they may use."""
+
+import pytest
+from http_helpers import open_response
+from sample_homelab import API_VERSION
+from web_site import EVERYTHING, RBAC, READ, WebClient, create_user
+
+from homelab_autoscaler.web.controls.table import CONTROLS
+
+pytestmark = pytest.mark.any_control_plane
+
+ATTIC = f"/apis/{API_VERSION}/namespaces/attic"
+
+
+@pytest.fixture(scope="module")
+def neighbor(homelab, port):
+    """A user who may do everything in the namespace "attic", which has one machine, and nothing elsewhere."""
+    client = homelab.plane.client
+    client.create("/api/v1/namespaces", {"metadata": {"name": "attic"}})
+    scripts = {"startupPodSpec": {"image": "power"}, "shutdownPodSpec": {"image": "power"}}
+    slot = {"apiVersion": API_VERSION, "kind": "Node", "metadata": {"name": "loft-1"}}
+    client.create(f"{ATTIC}/nodes", slot | {"spec": {"kubernetesNodeName": "loft-1", **scripts}})
+    user = WebClient(port, create_user(homelab.plane, "neighbor", EVERYTHING, namespace="attic"))
+    homelab.plane.eventually(lambda: "loft-1" in user.get("/dashboard").text, "the machine")
+    return user
+
+
+def test_pages_and_totals_cover_only_readable_namespaces_despite_caches(alice, neighbor, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.api._CACHE_TIME_FACTOR", 1e6)
+    for path in ("/dashboard", "/api/v1/pool"):
+        assert "rack-1" in alice.get(path).text
+        text = neighbor.get(path).text
+        assert "loft-1" in text
+        assert [word for word in ("rack-", "desk-", "builds", "steam", "workstations", "EUR") if word in text] == []
+    totals = [user.get("/api/v1/summary").json for user in (alice, neighbor)]
+    assert [(summary["machines"], summary["claimed"], summary["currency"]) for summary in totals] == [
+        (8, 3, "EUR"),
+        (1, 0, None),
+    ]
+
+
+@pytest.mark.parametrize("prefix", ["/dashboard", "/api/v1"])
+def test_unreadable_namespace_does_not_reveal_which_machines_exist(alice, neighbor, prefix):
+    assert alice.get(f"{prefix}/machines/homelab/rack-1").status == 200
+    for path in ("homelab/rack-1", "homelab/nothing", "nowhere/nothing", "homelab/rack-1/release"):
+        assert neighbor.get(f"{prefix}/machines/{path}").status == 403
+    assert neighbor.get(f"{prefix}/machines/attic/rack-1").status == 404
+
+
+def test_stream_has_only_the_changes_of_readable_namespaces(homelab, port, alice, neighbor):
+    with (
+        open_response(port, "/dashboard/stream", alice.headers) as everything,
+        open_response(port, "/dashboard/stream", neighbor.headers) as attic,
+    ):
+        homelab.set_problem_condition("rack-5", "a private matter", "Exhausted")
+        next(line for line in everything if b"a private matter" in line)
+        homelab.plane.client.patch(f"{ATTIC}/nodes/loft-1/status", {"status": {"displayStatus": "Draining"}})
+        for line in attic:
+            assert b"rack-" not in line
+            if b"status Draining" in line:
+                break
+        else:
+            pytest.fail("the stream ended without the change")
+
+
+def test_user_who_loses_their_role_is_told_which_role_they_need(homelab, port, neighbor, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.auth.user.REVIEW_CACHE_SECONDS", 0)
+    user = WebClient(port, create_user(homelab.plane, "former", READ))
+    assert "rack-1" in user.get("/dashboard").text
+    homelab.remove("RoleBinding", "former", f"{RBAC}/v1")
+    homelab.plane.eventually(lambda: user.get("/dashboard").status == 403, "the denial")
+    for path in ("/dashboard", "/api/v1/summary", "/api/v1/pool"):
+        response = user.get(path)
+        assert (response.status, "homelab-autoscaler-viewer" in response.text) == (403, True)
+
+
+def test_viewer_sees_commands_instead_of_buttons_and_cannot_act(homelab, port, alice):
+    viewer = WebClient(port, create_user(homelab.plane, "viewer", READ))
+    for path in ("/dashboard", "/dashboard/machines/homelab/rack-1"):
+        assert ["<summary" in user.get(path).text for user in (alice, viewer)] == [True, False]
+    assert "homelab-autoscaler unclaim rack-1" in viewer.get("/dashboard/machines/homelab/rack-1").text
+    objects = {"machines": "rack-2", "pools": "rack", "schedules": "builds"}
+    for control in CONTROLS:
+        path = control.path.format(namespace="homelab", name=objects[control.subject.collection])
+        responses = (viewer.act(path[1:]), viewer.preview(path[1:]), viewer.submit(f"/dashboard{path}"))
+        assert [response.status for response in responses] == [403] * 3, path
