@@ -82,8 +82,8 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
-	@# Without apt, only the UPS scenario fails.
-	-@test -x /lib/nut/upsd || $(call apt,nut-server)
+	@# Without apt, only the scenarios for the UPS and Home Assistant fail.
+	-@test -x /lib/nut/upsd -a -x /usr/sbin/mosquitto || $(call apt,mosquitto nut-server)
 ifeq ($(OFFLINE),1)
 	@$(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python $(ARGS)
 else
@@ -173,11 +173,11 @@ servers: $(TEST_ENV)
 
 PARTNERS ?= partners and not exhaustive
 .PHONY: test-partners
-test-partners: servers ## Test the power drivers and the UPS against real servers (needs root and micromamba)
+test-partners: servers ## Test the power drivers, the UPS and the Home Assistant bridge against real servers (needs root and micromamba)
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
 		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m '$(PARTNERS)' test/integration/power \
-		test/integration/ups test/integration/install/test_init.py
+		test/integration/ups test/integration/home_assistant test/integration/install/test_init.py
 
 REAL := $(abspath $(VENV))/control-plane
 HELM := $(abspath $(VENV))/helm
@@ -259,16 +259,23 @@ test-newest-python: $(NEWEST)/.installed ## Run the unit tests on the newest sup
 	@$(NEWEST)/bin/python -m pytest --suite=short test/unit
 
 # Home Assistant needs a newer Python and pins its own libraries, so it has a separate environment and no lock file.
-HOME_ASSISTANT_VERSION ?= 2026.12.2
+HOME_ASSISTANT_VERSION ?= 2026.12.3
+# The requirements of the integrations mqtt, hassio and recorder. Home Assistant's own constraints select their versions.
+HOME_ASSISTANT_LIBRARIES := aiohasupervisor fnv-hash-fast paho-mqtt psutil-home-assistant SQLAlchemy
 HOME_ASSISTANT := $(abspath $(VENV))/home-assistant-$(HOME_ASSISTANT_VERSION)
 
-$(HOME_ASSISTANT)/bin/hass: | $(INSTALLED)-installer
+$(HOME_ASSISTANT)/.installed: | $(INSTALLED)-installer
 	@test -x $(HOME_ASSISTANT)/bin/python || $(CONDA) $(HOME_ASSISTANT) --no-pyc python=$(NEWEST_PYTHON) python-gil
 	@$(UV) pip install --quiet --no-config --python $(HOME_ASSISTANT)/bin/python homeassistant==$(HOME_ASSISTANT_VERSION)
+	@$(UV) pip install --quiet --no-config --python $(HOME_ASSISTANT)/bin/python $(HOME_ASSISTANT_LIBRARIES) \
+		--constraints $(HOME_ASSISTANT)/lib/python$(NEWEST_PYTHON)/site-packages/homeassistant/package_constraints.txt
+	@touch $@
 
 .PHONY: test-home-assistant
-test-home-assistant: $(TEST_ENV) $(HOME_ASSISTANT)/bin/hass ## Test the power driver against a real Home Assistant (needs micromamba)
-	@HOME_ASSISTANT_PYTHON=$(HOME_ASSISTANT)/bin/python $(BIN)/python -m pytest -m home_assistant test/integration/power $(ARGS)
+test-home-assistant: $(TEST_ENV) $(HOME_ASSISTANT)/.installed ## Test the bridge and the power driver against a real Home Assistant (needs micromamba)
+	@dpkg -s mosquitto >/dev/null 2>&1 || $(call apt,mosquitto)
+	@HOME_ASSISTANT_PYTHON=$(HOME_ASSISTANT)/bin/python $(BIN)/python -m pytest -m home_assistant \
+		test/integration/home_assistant test/integration/power $(ARGS)
 
 ##@ Other checks
 

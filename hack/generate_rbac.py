@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 import yaml
 
 from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_and_service_account
-from homelab_autoscaler.install.permissions import WEB_ACCOUNT
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.action_accounts import action_account_policy
 from homelab_autoscaler.install.policies.agent import agent_policies
@@ -31,6 +31,7 @@ from homelab_autoscaler.install.roles import (
     autoscaler_roles,
     cluster_api_roles,
     forward_auth_roles,
+    home_assistant_roles,
     kubeconfig_roles,
     manager_roles,
     pool_roles,
@@ -68,6 +69,10 @@ def rendered() -> dict[Path, str]:
         CONFIG / "pool" / "role.yaml": pool_roles(InstallNamespaces()),
         CONFIG / "components" / "all-namespaces" / "role.yaml": all_namespaces_roles(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(InstallNamespaces()),
+        CONFIG / "components" / "home-assistant" / "role.yaml": home_assistant_roles(InstallNamespaces()),
+        CONFIG / "components" / "home-assistant-all-namespaces" / "role.yaml": home_assistant_roles(
+            InstallNamespaces(), all_namespaces=True
+        ),
         CONFIG / "components" / "web-ui" / "role.yaml": web_ui_roles(InstallNamespaces()),
         CONFIG / "components" / "web-ui-forward-auth" / "role.yaml": forward_auth_roles(InstallNamespaces()),
         CONFIG / "components" / "workload-clusters" / "role.yaml": kubeconfig_roles(InstallNamespaces()),
@@ -84,6 +89,9 @@ def rendered() -> dict[Path, str]:
         CONFIG / "components" / "workload-clusters" / "policy.yaml": [kubeconfigs_policy(InstallNamespaces())],
         CONFIG / "components" / "web-ui-forward-auth" / "policy.yaml": [
             action_account_policy(WEB_ACCOUNT, InstallNamespaces(), overrides_schedules=True)
+        ],
+        CONFIG / "components" / "home-assistant" / "policy.yaml": [
+            action_account_policy(HOME_ASSISTANT_ACCOUNT, InstallNamespaces(), only_manual_claims=True)
         ],
         CONFIG / "agent" / "policy.yaml": agent_policies(),
         CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces()),

@@ -141,6 +141,63 @@ webUI:
     # Prefix for the proxy's usernames and groups in RBAC, for example `web:`. Keeps them apart from other users.
     namePrefix: ''
 
+homeAssistant:
+  # MQTT broker, such as `mqtt://mqtt.lan:1883`, or `mqtts://` for TLS. Setting it installs the Home Assistant bridge.
+  broker: ''
+  # Optional Secret with the broker's `username`, `password` and `ca.crt`. Create it in the operator's namespace.
+  secretName: homelab-autoscaler-mqtt
+  switches:
+    # Offer the switch that claims and releases a machine.
+    keepOn: true
+    # Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.
+    reclaim: true
+    # Offer the switch that freezes a pool.
+    freeze: true
+  # How long that switch freezes a pool. At most `168h`.
+  freezeDuration: 4h
+  # Name of the cluster in MQTT topics and entity IDs. The default changes if you rebuild the cluster.
+  clusterName: ''
+  # Discovery prefix of Home Assistant's MQTT integration.
+  discoveryPrefix: homeassistant
+  # Additional command-line flags for the Home Assistant bridge pods.
+  extraArgs: []
+  # Annotations for the Home Assistant bridge pods.
+  podAnnotations: {}
+  # Additional labels for the Home Assistant bridge pods.
+  podLabels: {}
+  # Resource requests and limits for the Home Assistant bridge pods.
+  resources:
+    limits:
+      memory: 192Mi
+    requests:
+      cpu: 10m
+      memory: 192Mi
+  # Node selector for the Home Assistant bridge pods.
+  nodeSelector: {}
+  # Tolerations for the Home Assistant bridge pods.
+  tolerations:
+  - effect: NoSchedule
+    key: node-role.kubernetes.io/control-plane
+    operator: Exists
+  # Affinity for the Home Assistant bridge pods. A list that you set replaces the default list, so copy the default terms into it.
+  affinity:
+    nodeAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+      - preference:
+          matchExpressions:
+          - key: node-role.kubernetes.io/control-plane
+            operator: Exists
+        weight: 100
+      requiredDuringSchedulingIgnoredDuringExecution:
+        nodeSelectorTerms:
+        - matchExpressions:
+          - key: infra.homecluster.dev/group
+            operator: DoesNotExist
+          - key: node-restriction.kubernetes.io/homelab-namespace
+            operator: DoesNotExist
+  # PriorityClass for the Home Assistant bridge pods.
+  priorityClassName: ''
+
 notifications:
   # Send a notification when a machine needs your attention.
   enabled: false

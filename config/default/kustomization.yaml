@@ -22,6 +22,7 @@ resources:
 #   - ../components/allow-control-plane
 #   - ../components/notifications
 #   - ../components/web-ui
+#   - ../components/home-assistant
 #   - ../components/grafana
 #   - ../components/wake-on-lan
 #   - ../prometheus

@@ -25,6 +25,7 @@ COMPONENTS = {
     "components/dry-run": ".Values.dryRun",
     "components/grafana": ".Values.dashboard.enabled",
     "components/high-availability": ".Values.highAvailability.enabled",
+    "components/home-assistant": ".Values.homeAssistant.broker",
     "components/notifications": ".Values.notifications.enabled",
     "components/wake-on-lan": ".Values.wakeOnLan.enabled",
     "components/web-ui": ".Values.webUI.enabled",
@@ -37,7 +38,15 @@ COMPONENTS = {
     "prometheus": ".Values.serviceMonitor.enabled",
 }
 """The Helm value that enables each folder."""
-_OTHER_FOLDERS = {"default", "agent", "agent-older-kernels", "samples", "components/guaranteed", "workload-cluster"}
+_OTHER_FOLDERS = {
+    "default",
+    "components/home-assistant-all-namespaces",
+    "agent",
+    "agent-older-kernels",
+    "samples",
+    "components/guaranteed",
+    "workload-cluster",
+}
 """Folders that `read_config` handles explicitly, and three that the chart omits.
 
 A chart cannot install `samples` together with their CRDs, and the `resources` value replaces `components/guaranteed`.
@@ -101,6 +110,14 @@ def read_config() -> list[Manifest]:
     base = _kustomize_build(parts)
     for folder, value in COMPONENTS.items():
         add(Path(folder).name, base, _kustomize_build(parts, folder), f"if {value}")
+    bridge = "components/home-assistant"
+    add(
+        "home-assistant",
+        _kustomize_build(parts, bridge),
+        _kustomize_build(parts, bridge, f"{bridge}-all-namespaces"),
+        f"if {COMPONENTS[bridge]}",
+        "if .Values.allNamespaces.enabled",
+    )
     agent = _kustomize_build(["agent"])
     enabled = "if .Values.agent.enabled"
     add("agent", {}, agent, enabled)

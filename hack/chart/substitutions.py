@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
-from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.policies.operator_nodes import NODES_POLICY
@@ -51,6 +51,13 @@ _PROMETHEUS_DIR = "/etc/prometheus-servers"
 _EACH_UPS = "range $index, $server := .Values.ups.servers"
 _UPS_DIR = "/etc/ups-servers/{{ $index }}/{{ . }}"
 """The directory of a NUT server's Secret. Several servers can use the same Secret."""
+_SWITCH_VALUES = {
+    "keep-on": ".Values.homeAssistant.switches.keepOn",
+    "reclaim": ".Values.homeAssistant.switches.reclaim",
+    "freeze": ".Values.homeAssistant.switches.freeze",
+}
+"""The value that enables each switch of the Home Assistant bridge, in the order of the Deployment's flags."""
+_RBAC_KINDS = ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")
 _OPTIONAL_SECRET = {"secretName": Inline(". | quote"), "defaultMode": 0o440, "optional": True}
 """A missing Secret must not keep the operator from starting."""
 
@@ -127,6 +134,19 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         f"{_CONTAINER} args -1": InAction("range .Values.clusterAutoscaler.startupTaints", "--startup-taint={{ . }}"),
         **_workload_substitutions("clusterAutoscaler.", "clusterAutoscaler.image"),
     },
+    ("Deployment", HOME_ASSISTANT_ACCOUNT): {
+        f"{_CONTAINER} args 2": "--broker={{ .Values.homeAssistant.broker }}",
+        **{
+            f"{_CONTAINER} args {index}": InAction(f"if {value}", f"--switch={switch}")
+            for index, (switch, value) in enumerate(_SWITCH_VALUES.items(), start=3)
+        },
+        f"{_CONTAINER} args 6": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
+        f"{_CONTAINER} args 7": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
+        f"{_CONTAINER} args ++": InAction("with .Values.homeAssistant.clusterName", "--cluster-name={{ . }}"),
+        **_workload_substitutions("homeAssistant."),
+        f"{_POD} priorityClassName": InAction("with .Values.homeAssistant.priorityClassName", Inline(". | quote")),
+        f"{_POD} volumes 0 secret secretName": Inline(".Values.homeAssistant.secretName | quote"),
+    },
     ("ServiceAccount", MANAGER): {
         "metadata name": _include_quoted("serviceAccountName"),
         "metadata annotations": Block(".Values.serviceAccount.annotations"),
@@ -198,7 +218,12 @@ _CONDITIONS = {
     ("Namespace", POOLS_NAMESPACE): ".Values.pools.createNamespace",
     ("NetworkPolicy", "*"): ".Values.networkPolicy.enabled",
     ("ServiceAccount", MANAGER): ".Values.serviceAccount.create",
-    **{(kind, "*"): ".Values.rbac.create" for kind in ("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding")},
+    **{(kind, "*"): ".Values.rbac.create" for kind in _RBAC_KINDS},
+    **{
+        (kind, f"{HOME_ASSISTANT_ACCOUNT}-{switch}"): value
+        for kind in _RBAC_KINDS
+        for switch, value in _SWITCH_VALUES.items()
+    },
 }
 _INDEPENDENT_CONDITIONS = {
     "PodDisruptionBudget": "or .Values.podDisruptionBudget.enabled .Values.highAvailability.enabled",
@@ -207,8 +232,7 @@ _INDEPENDENT_CONDITIONS = {
 """Kinds that can be enabled independently of the rest of their component."""
 _TEXT_REPLACEMENTS = {
     "{{": '{{ "{{" }}',  # Escapes the templates of Prometheus and Grafana.
-    f"{DEFAULT_NAMESPACE}:{MANAGER}-": "{{ .Release.Namespace }}:"
-     f"{MANAGER}-",  # Not the operator's ServiceAccount.
+    f"{DEFAULT_NAMESPACE}:{MANAGER}-": f"{{{{ .Release.Namespace }}}}:{MANAGER}-",  # Not the operator's ServiceAccount.
     f"{DEFAULT_NAMESPACE}:{MANAGER}": "{{ .Release.Namespace }}:{{ " + _include("serviceAccountName") + " }}",
     DEFAULT_NAMESPACE: "{{ .Release.Namespace }}",
     POOLS_NAMESPACE: "{{ .Values.pools.namespace }}",

@@ -8,6 +8,7 @@ from typing import Any
 from homelab_api.v2alpha1 import GroupSpec
 from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_api.v2alpha1.ups import NUT_ADDRESS_PATTERN
+from homelab_autoscaler.cli.commands.home_assistant import BROKER_PATTERN, PREFIX_PATTERN
 from homelab_autoscaler.cli.manager.prometheus import URL_PATTERN
 from homelab_autoscaler.cli.manager.web import HEADER_PATTERN
 from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
@@ -210,6 +211,45 @@ VALUES = (
         "Prefix for the proxy's usernames and groups in RBAC, for example `web:`. Keeps them apart from other users.",
         {"pattern": "^[-A-Za-z0-9.:/#_]*$", "not": {"pattern": "^system:"}},
     ),
+    ChartValue(
+        "homeAssistant.broker",
+        "",
+        "MQTT broker, such as `mqtt://mqtt.lan:1883`, or `mqtts://` for TLS. Setting it installs the Home Assistant "
+        "bridge.",
+        {"pattern": f"^({BROKER_PATTERN})?$"},
+    ),
+    ChartValue(
+        "homeAssistant.secretName",
+        "",
+        "Optional Secret with the broker's `username`, `password` and `ca.crt`. Create it in the operator's namespace.",
+        {"pattern": "^[-.a-z0-9]+$"},
+    ),
+    ChartValue("homeAssistant.switches.keepOn", True, "Offer the switch that claims and releases a machine."),
+    ChartValue(
+        "homeAssistant.switches.reclaim",
+        True,
+        "Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.",
+    ),
+    ChartValue("homeAssistant.switches.freeze", True, "Offer the switch that freezes a pool."),
+    ChartValue(
+        "homeAssistant.freezeDuration",
+        "4h",
+        "How long that switch freezes a pool. At most `168h`.",
+        {"pattern": "^([0-9]+(s|m|h))+$"},
+    ),
+    ChartValue(
+        "homeAssistant.clusterName",
+        "",
+        "Name of the cluster in MQTT topics and entity IDs. The default changes if you rebuild the cluster.",
+        _NAME_OR_EMPTY,
+    ),
+    ChartValue(
+        "homeAssistant.discoveryPrefix",
+        "homeassistant",
+        "Discovery prefix of Home Assistant's MQTT integration.",
+        {"pattern": f"^{PREFIX_PATTERN}$"},
+    ),
+    *_workload_values("homeAssistant.", "Home Assistant bridge"),
     ChartValue("notifications.enabled", False, "Send a notification when a machine needs your attention."),
     ChartValue(
         "notifications.secretName",

@@ -33,6 +33,7 @@ from homelab_autoscaler.demand.idle import NEEDED_BY_PODS
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -141,7 +142,7 @@ def _outside_window_annotations(slot: Node, closed_schedule: ClosedSchedule | No
     return {ANNOTATION_OUTSIDE_WINDOW: "true"}
 
 
-def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False) -> Outcome:
+def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manual_only: bool = False) -> Outcome:
     """Release a claim, or a slot's active claim, so that the operator drains the machine and powers it off.
 
     This also stops the operator from renewing a failed manual claim, and from restoring a claim after a power cut.
@@ -150,6 +151,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False) -> O
         actor: The user.
         target: The claim or the slot.
         force: Delete the pods that cannot be evicted. This also applies to a drain that is already in progress.
+        manual_only: If the target is a slot, leave the claims of other sources, such as a schedule.
 
     Raises:
         NotClaimedError: There was nothing to release or to force.
@@ -158,12 +160,14 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False) -> O
     slot = find_slot(client, target)
     if slot and (failed := _delete_renewable_claim(client, slot)):
         outcome.messages.append(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
-    if slot and forget_shed_claim(actor, slot):
+    shed = ShedRecord.read(slot) if slot else None
+    if slot and shed and (shed.call is MANUAL.call or not manual_only) and forget_shed_claim(actor, slot):
         outcome.messages.append(f"the claim of {slot.name} will not be restored after the power cut")
     if isinstance(target, NodeClaim):
         _release_claim(actor, target, outcome, force=force)
     else:
         claims = list_claims_for_slots(client, target.namespace, {target.name})
+        claims = [candidate for candidate in claims if source_of(candidate) is MANUAL or not manual_only]
         if active := [candidate for candidate in claims if candidate.active and not is_discard_request(candidate)]:
             released = min(active, key=lambda candidate: (candidate.deleting, candidate.name))
             _release_claim(actor, released, outcome, force=force)

@@ -6,7 +6,7 @@ used, so this list stays in sync with the code.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
@@ -297,6 +297,20 @@ FORWARD_AUTH_PERMISSIONS: Final = (
     Permission(PermissionScope.MANAGER, "", "serviceaccounts/token", ("create",), "act for web users", (WEB_ACCOUNT,)),
 )
 """What the operator needs behind a forward-auth proxy. The Kustomize component `web-ui-forward-auth` grants it."""
+
+HOME_ASSISTANT_ACCOUNT: Final = "homelab-autoscaler-home-assistant"
+"""The name of the Home Assistant bridge's ServiceAccount and Deployment, and the prefix of its role names."""
+HOME_ASSISTANT_CLUSTER_PERMISSIONS: Final = (
+    Permission(PermissionScope.CLUSTER, "", "nodes", ("list", "watch"), "explain the status of a machine"),
+    Permission(PermissionScope.CLUSTER, "", "namespaces", ("get",), "the cluster's default name", ("kube-system",)),
+)
+HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
+    "read": tuple(replace(entry, verbs=(*entry.verbs, "watch")) for entry in ACTION_READ_PERMISSIONS),
+    "keep-on": CLAIM_PERMISSIONS,
+    "reclaim": RECLAIM_PERMISSIONS,
+    "freeze": FREEZE_PERMISSIONS,
+}
+"""By the suffix of the role's name. Each switch has its own role, so that an installation can leave it out."""
 
 _MANAGE_VERBS: Final = ("create", "delete", "get", "patch")
 _CAPI_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, adopt from finos/5-spot, delete"

@@ -14,6 +14,9 @@ from homelab_autoscaler.install.permissions import (
     AGENT_PERMISSIONS,
     CLUSTER_API_PERMISSIONS,
     FORWARD_AUTH_PERMISSIONS,
+    HOME_ASSISTANT_ACCOUNT,
+    HOME_ASSISTANT_CLUSTER_PERMISSIONS,
+    HOME_ASSISTANT_POOL_PERMISSIONS,
     KUBECONFIG_PERMISSIONS,
     MANAGER_PERMISSIONS,
     WEB_ACCOUNT,
@@ -205,6 +208,18 @@ def forward_auth_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
         *_role_and_binding(WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS, _CLUSTER_WIDE, subject),
         *_grant_to_manager("forward-auth", FORWARD_AUTH_PERMISSIONS, namespaces.manager, namespaces),
     ]
+
+
+def home_assistant_roles(namespaces: InstallNamespaces, *, all_namespaces: bool = False) -> list[JsonObject]:
+    """Return the Home Assistant bridge's roles and bindings, or those that it also needs for all namespaces."""
+    subject = _service_account_subject(HOME_ASSISTANT_ACCOUNT, namespaces.manager)
+    scope = _CLUSTER_WIDE if all_namespaces else namespaces.pools
+    objects = []
+    if not all_namespaces:
+        objects += _role_and_binding(HOME_ASSISTANT_ACCOUNT, HOME_ASSISTANT_CLUSTER_PERMISSIONS, _CLUSTER_WIDE, subject)
+    for suffix, permissions in HOME_ASSISTANT_POOL_PERMISSIONS.items():
+        objects += _role_and_binding(f"{HOME_ASSISTANT_ACCOUNT}-{suffix}", permissions, scope, subject)
+    return objects
 
 
 def agent_roles(namespaces: InstallNamespaces) -> list[JsonObject]:

@@ -10,7 +10,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from datetime import datetime
 
-    from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime import Cache, Client, Clock
     from homelab_autoscaler.runtime.recorder import EventRecorder
     from homelab_autoscaler.settings import Settings
@@ -66,24 +65,14 @@ class DataSource:
     is_leader: Callable[[], bool | None] = lambda: None
     left_out: tuple[str, ...] = ()
     recorder: EventRecorder | None = None
-    _failed_at: dict[type[KubeObject], float] = field(default_factory=dict, init=False)
     _listeners: list[Callable[[], None]] = field(default_factory=list, init=False)
 
     def __post_init__(self) -> None:
-        self.cache.add_error_observer(self._on_watch_failure)
+        self.cache.add_error_observer(lambda _kind, _error: self.notify_listeners())
 
     def data_status(self) -> DataStatus:
         """Return how complete and how current the data is."""
-        now = self.clock.monotonic()
-        # A kind is stale if its informer has received nothing from the API server since its last failed list or watch.
-        # `silence` is the number of seconds since the informer last received anything.
-        stale = tuple(
-            informer.kind.resource.group_resource
-            for informer in self.cache.informers()
-            if informer.kind in self._failed_at
-            and now - self._failed_at[informer.kind] < informer.seconds_since_contact
-        )
-        return DataStatus(self.is_leader(), self.left_out, stale)
+        return DataStatus(self.is_leader(), self.left_out, tuple(self.cache.stale()))
 
     def notify_listeners(self) -> None:
         """Notify the listeners of a change that no informer reports, such as a new event or a failed watch."""
@@ -104,7 +93,3 @@ class DataSource:
                     registration = informer.add_handler(lambda _: listener(), name="web-ui", direct=True)
                     stack.callback(informer.remove_handler, registration)
             yield
-
-    def _on_watch_failure(self, kind: type[KubeObject], _: Exception) -> None:
-        self._failed_at[kind] = self.clock.monotonic()
-        self.notify_listeners()

@@ -13,7 +13,7 @@ from installed.helm import CHART
 
 from homelab_api.names import LABEL_MANAGER
 from homelab_autoscaler import package_version
-from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_UI_SERVICE
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT, WEB_UI_SERVICE
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, InstallNamespaces
 
@@ -76,6 +76,8 @@ def test_chart_output_matches_kustomize_output(render, tmp_path, option):
         folders.insert(0, "components/cluster-api")
     if option.startswith("components/web-ui-"):
         folders = sorted({"components/web-ui", "components/web-ui-plaintext", option})
+    if option == "components/home-assistant-all-namespaces":
+        folders[:0] = ["components/all-namespaces", "components/home-assistant"]
     with_crds = option not in OPTIONS
     config = os.path.relpath(CONFIG, tmp_path)
     agents = [name for name in folders if name.startswith("agent")]
@@ -117,6 +119,8 @@ def leaves(schema, defaults, path=""):
 def non_default_value(path, schema):
     """Return the `--set` suffix that gives `path` a non-default value."""
     special = {
+        "broker": "=mqtts://other",
+        "freezeDuration": "=7m",
         "digest": f"=sha256:{'0' * 64}",
         "interval": "=7s",
         "kubernetesMinor": "=33",
@@ -154,7 +158,12 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
     text, manifests = "".join(rendered), objects(*rendered)
     assert OPERATOR_NAMESPACE not in text
     assert POOLS_NAMESPACE not in text
-    assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot", AUTOSCALER, WEB_ACCOUNT}
+    assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {
+        "robot",
+        AUTOSCALER,
+        HOME_ASSISTANT_ACCOUNT,
+        WEB_ACCOUNT,
+    }
     pod = manifests["Deployment", "ops", "switch"]["spec"]["template"]
     assert pod["spec"]["serviceAccountName"] == "robot"
     assert LABEL_MANAGER in pod["metadata"]["labels"]
@@ -307,6 +316,7 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         (HTTP_ROUTE, "parentRefs is empty"),
         (f"{HTTP_ROUTE},{GATEWAY}", "or set webUI.plaintext=true"),
         (f"{HTTP_ROUTE},{GATEWAY},webUI.plaintext=true,webUI.httpRoute.caConfigMap=ca", "Remove one of the two"),
+        ("homeAssistant.broker=mqtt://user:password@mqtt.lan", "homeAssistant/broker"),
         ("image.tag=1234567", "want string"),
         ("allNamespaces.namespaces={attic}", "Set allNamespaces.enabled"),
     ],
@@ -370,3 +380,32 @@ def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
     validation = found["BackendTLSPolicy"]["spec"]["validation"]
     assert validation["hostname"] == found["ServersTransport"]["spec"]["serverName"] == f"{WEB_UI_SERVICE}.ops.svc"
     assert validation["caCertificateRefs"][0]["name"] == "ca"
+
+
+@pytest.mark.requirement("SEC-904")
+@pytest.mark.parametrize("all_namespaces", [False, True])
+@pytest.mark.parametrize(
+    ("disabled", "switches", "writable"),
+    [
+        (["reclaim"], ["keep-on", "freeze"], {"nodeclaims", "groups"}),
+        (["keepOn", "freeze"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
+        (["keepOn", "reclaim", "freeze"], [], set()),
+    ],
+)
+def test_home_assistant_may_write_only_for_its_enabled_switches(render, all_namespaces, disabled, switches, writable):
+    values = [f"homeAssistant.switches.{name}=false" for name in disabled]
+    manifests = objects(*render("homeAssistant.broker=mqtt://a", f"allNamespaces.enabled={all_namespaces}", *values))
+    (container,) = manifests["Deployment", OPERATOR_NAMESPACE, HOME_ASSISTANT_ACCOUNT]["spec"]["template"]["spec"][
+        "containers"
+    ]
+    assert [flag.partition("=")[2] for flag in container["args"] if flag.startswith("--switch")] == switches
+    written = {
+        (namespace, resource)
+        for (_, namespace, _), body in manifests.items()
+        if any(subject["name"] == HOME_ASSISTANT_ACCOUNT for subject in body.get("subjects", ()))
+        for rule in manifests[body["roleRef"]["kind"], namespace, body["roleRef"]["name"]]["rules"]
+        if set(rule["verbs"]) - {"get", "list", "watch"}
+        for resource in rule["resources"]
+    }
+    scopes = [POOLS_NAMESPACE, None] if all_namespaces else [POOLS_NAMESPACE]
+    assert written == {(scope, resource) for scope in scopes for resource in writable}

@@ -14,7 +14,9 @@ from devices.proxmox import Proxmox
 from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
-from installed.cluster import MANAGER_POD, MANAGER_USER, OPERATOR_NAMESPACE, ROOT, InstalledCluster
+from harness.cluster import HarnessCluster
+from home_assistant_bridge import PASSWORDS, DocumentedBroker, Observer
+from installed.cluster import MANAGER_POD, MANAGER_USER, OPERATOR_NAMESPACE, ROOT, InstalledCluster, kubectl
 from sample_homelab import read_url
 
 from homelab_api.driver_catalog import DRIVERS
@@ -180,3 +182,26 @@ def test_manager_becomes_leader_serves_web_ui_and_exits_cleanly(program, tmp_pat
                 assert read_url(f"http://{web_address}/dashboard/static/{name}") == source.read_text()
             manager.terminate()
             assert manager.wait(60) == 0
+
+
+def test_home_assistant_bridge_connects_with_tls_and_executes_a_command(program, tmp_path):
+    with (
+        HarnessCluster(tmp_path, embedded=True) as world,
+        DocumentedBroker(tmp_path) as broker,
+        Observer(broker) as home,
+    ):
+        pool = world.pool()
+        pool.close()
+        user = "homelab-autoscaler"
+        for key, value in {"username": user, "password": PASSWORDS[user], "ca.crt": broker.authority}.items():
+            credentials = program.write_file(f"mqtt-broker/{key}", value).parent
+        kubeconfig = kubectl("config", "view", "--flatten", kubeconfig=world.kubeconfig).stdout
+        command = [
+            *("homelab-autoscaler", "home-assistant", f"--namespace={pool.namespace}", "--switch=freeze"),
+            *(f"--broker=mqtts://127.0.0.1:{broker.secure_port}", f"--credentials={credentials}"),
+            f"--kubeconfig={program.write_file('bridge-kubeconfig', kubeconfig)}",
+        ]
+        with program.process(command, {}) as bridge:
+            home.send("Pool pool", "freeze", "ON", "frozen until")
+            bridge.terminate()
+            assert bridge.wait(60) == 0

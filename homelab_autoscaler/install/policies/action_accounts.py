@@ -46,13 +46,16 @@ _OLD_SPEC: Final = "variables.old.spec"
 _NEW_SPEC: Final = "variables.new.spec"
 
 
-def action_account_policy(account: str, install: InstallNamespaces, *, overrides_schedules: bool = False) -> Policy:
+def action_account_policy(
+    account: str, install: InstallNamespaces, *, overrides_schedules: bool = False, only_manual_claims: bool = False
+) -> Policy:
     """Return the policy for a ServiceAccount in the operator's namespace. The policy has the same name.
 
     Args:
         account: The name of the ServiceAccount.
         install: The namespaces of the installation.
         overrides_schedules: Also allow extending and skipping a window, and claiming a machine outside its windows.
+        only_manual_claims: Deny changing or deleting the claims of other sources, such as a schedule.
     """
     claim_annotations = [names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER]
     schedule_annotations = []
@@ -69,12 +72,19 @@ def action_account_policy(account: str, install: InstallNamespaces, *, overrides
             "only enable a schedule that a reclaim disabled" + (", or override it" if overrides_schedules else ""),
         ),
     }
+    requests = [
+        resource_rule(names.GROUP, "groups", "nodeclaims", "nodereclaims"),
+        resource_rule(fivespot.GROUP, "scheduledmachines"),
+    ]
+    if only_manual_claims:
+        was_manual = f"{_OLD_SPEC}.request.call == '{Call.MANUAL}'"
+        expression, allowed = rules["UPDATE", "nodeclaims"]
+        rules["UPDATE", "nodeclaims"] = (f"{was_manual} && {expression}", f"{allowed} that is manual")
+        rules["DELETE", "nodeclaims"] = (was_manual, "delete only a manual claim")
+        requests.append(resource_rule(names.GROUP, "nodeclaims", operations=["DELETE"]))
     return Policy(
         name=account,
-        rules=[
-            resource_rule(names.GROUP, "groups", "nodeclaims", "nodereclaims"),
-            resource_rule(fivespot.GROUP, "scheduledmachines"),
-        ],
+        rules=requests,
         conditions={"is-the-account": is_service_account(install.manager, account)},
         variables={
             "old": "dyn(oldObject)",

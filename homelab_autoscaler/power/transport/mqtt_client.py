@@ -43,11 +43,45 @@ _MESSAGE_EXPIRY: Final = 3
 """Seconds for which the broker may keep a message for a disconnected plug. A late command could cause harm."""
 _MAX_PACKET_BYTES: Final = 64 * 1024
 """A broker can ignore this, and paho has no limit of its own. The Job's watchdog then bounds the memory."""
+_KEEPALIVE: Final = 30
+"""Seconds. The broker publishes the last will of a client that has sent nothing for 1.5 times as long."""
 _STOP_CHECK_INTERVAL: Final = 1.0
 _NO_SUBSCRIBERS: Final = 0x10
 _UNSUPPORTED_PROTOCOL_VERSION: Final = 0x84
 _TEMPORARY_FAILURES: Final = frozenset({0x88, 0x89, 0x97, 0x9F})
 """Server unavailable, server busy, quota exceeded and connection rate exceeded."""
+
+
+def split_broker_url(url: str) -> tuple[str, int, bool]:
+    """Return the host and port of an `mqtt://` or `mqtts://` URL, and whether it uses TLS. May raise ValueError."""
+    parts = urlsplit(url)
+    return parts.hostname or "", parts.port or _PORTS[parts.scheme], parts.scheme == "mqtts"
+
+
+def new_client(login: tuple[str, str] | None, tls: ssl.SSLContext | None, client_id: str = "") -> paho.Client:
+    """Return an MQTT 5 client for one connection. Without `client_id`, the broker assigns an ID."""
+    client = paho.Client(
+        CallbackAPIVersion.VERSION2, client_id, protocol=MQTTProtocolVersion.MQTTv5, reconnect_on_failure=False
+    )
+    if login is not None:
+        client.username_pw_set(*login)
+    if tls is not None:
+        client.tls_set_context(tls)
+    return client
+
+
+def connect_client(client: paho.Client, host: str, port: int) -> None:
+    """Start a session that ends with the connection, so that the broker queues no messages. May raise OSError."""
+    properties = Properties(PacketTypes.CONNECT)  # type: ignore[no-untyped-call]
+    properties.MaximumPacketSize = _MAX_PACKET_BYTES  # The broker then skips larger messages.
+    client.connect(host, port, keepalive=_KEEPALIVE, clean_start=True, properties=properties)
+
+
+def close_client(client: paho.Client, reason: ReasonCode | None = None) -> None:
+    """Disconnect, and wait for paho's thread."""
+    client.disconnect(reason)
+    with contextlib.suppress(AttributeError):  # paho's thread may clear its own reference just before it is joined.
+        client.loop_stop()
 
 
 class BrokerClient:
@@ -69,14 +103,14 @@ class BrokerClient:
         self._deliver = on_message
         self._login = None
         if settings.secret_name:
-            self._login = tuple(context.secret(settings.secret_name, key) for key in ("username", "password"))
+            username, password = (context.secret(settings.secret_name, key) for key in ("username", "password"))
+            self._login = (username, password)
         try:
-            broker = urlsplit(settings.broker)
-            self._host, self._port = broker.hostname or "", broker.port or _PORTS[broker.scheme]
+            self._host, self._port, uses_tls = split_broker_url(settings.broker)
         except ValueError as error:
             raise SettingError(f'broker "{settings.broker}" is not valid. Use mqtt://HOST:PORT') from error
         self._tls = None
-        if broker.scheme == "mqtts":
+        if uses_tls:
             ca_secret = settings.ca_secret_name
             self._tls = context_for_ca(context, ca_secret) if ca_secret else ssl.create_default_context()
         self._client = self._new_client()
@@ -96,11 +130,9 @@ class BrokerClient:
         """Start a new session and subscribe to the topics."""
         self.close()  # The thread of an earlier attempt would read from the new socket and close it.
         address = f"{self._host}:{self._port}"
-        properties = Properties(PacketTypes.CONNECT)  # type: ignore[no-untyped-call]
-        properties.MaximumPacketSize = _MAX_PACKET_BYTES  # The broker then skips larger messages.
         self._context.transcript.sent("CONNECT and SUBSCRIBE", *self._topics)
         try:
-            self._client.connect(self._host, self._port, clean_start=True, properties=properties)
+            connect_client(self._client, self._host, self._port)
         except ssl.SSLError as error:
             raise tls_error(self._host, error, "caSecretName") from error
         except OSError as error:
@@ -161,9 +193,7 @@ class BrokerClient:
 
     def close(self) -> None:
         """Disconnect from the broker, and discard the messages that it has not acknowledged."""
-        self._client.disconnect()
-        with contextlib.suppress(AttributeError):  # paho's thread may clear its own reference just before it is joined.
-            self._client.loop_stop()
+        close_client(self._client)
         self._client = self._new_client()  # paho closes its internal sockets only when the client is destroyed.
         self._connect_result = None
         self._publish_results.clear()  # The new client reuses message IDs.
@@ -174,13 +204,7 @@ class BrokerClient:
             return condition()
 
     def _new_client(self) -> paho.Client:
-        client = paho.Client(
-            CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5, reconnect_on_failure=False
-        )
-        if self._login is not None:
-            client.username_pw_set(*self._login)
-        if self._tls is not None:
-            client.tls_set_context(self._tls)
+        client = new_client(self._login, self._tls)
         client.on_connect = self._on_connect
         client.on_disconnect = self._on_disconnect
         client.on_subscribe = self._on_subscribe

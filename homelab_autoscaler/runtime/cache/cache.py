@@ -71,6 +71,7 @@ class Cache:
         self._lock = threading.Lock()
         # By kind and namespace. The namespace None stands for all namespaces.
         self._informers: dict[tuple[type[KubeObject], str | None], Informer[Any]] = {}
+        self._failed_at: dict[type[KubeObject], float] = {}
         self._threads: list[threading.Thread] = []
         self._stop: StopSignal | None = None  # None until `run` is called.
 
@@ -156,6 +157,7 @@ class Cache:
         self._unreadable_observers.append(observer)
 
     def _notify_error(self, kind: type[KubeObject], error: Exception) -> None:
+        self._failed_at[kind] = self._clock.monotonic()
         for observer in self._error_observers:
             observer(kind, error)
 
@@ -205,6 +207,16 @@ class Cache:
     def unsynced(self) -> list[str]:
         """Return the names of the resources whose informers have not synced yet."""
         return [informer.kind.resource.group_resource for informer in self.informers() if not informer.has_synced()]
+
+    def stale(self) -> list[str]:
+        """Return the names of the resources for which nothing was received since their last failed list or watch."""
+        now = self._clock.monotonic()
+        return [
+            informer.kind.resource.group_resource
+            for informer in self.informers()
+            if informer.kind in self._failed_at
+            and now - self._failed_at[informer.kind] < informer.seconds_since_contact
+        ]
 
     def seconds_since_contact(self) -> float:
         """Return the longest time, in seconds, since any informer last received data from the API server."""

@@ -96,35 +96,23 @@ class HomeAssistantButton(HomeAssistant):
         return {"kind": "homeassistant", "address": self.address, "secretName": "device", **entities}
 
 
-class HomeAssistantServer:
-    """The real server. Its entities send their commands to `callback_port`, where a `RealHomeAssistant` listens."""
+class HomeAssistantProcess:
+    """The real server, with its HTTP API and the given integrations."""
 
-    def __init__(self, folder):
-        self.port, self.callback_port = free_port(), free_port()
-
-        def send(command):
-            return [{"action": "rest_command.machine", "data": {"command": command}}]
-
-        url = f"http://127.0.0.1:{self.callback_port}/{{{{ command }}}}"
-        relay = {"name": "rack_1", "state": "{{ is_state('binary_sensor.rack_1', 'on') }}"}
-        pulse = {"name": "rack_1_pulse", "state": "{{ false }}"}
-        configuration = {
-            "homeassistant": {},
-            "http": {"server_host": "127.0.0.1", "server_port": self.port},
-            "api": {},
-            "rest_command": {"machine": {"url": url, "headers": {"Connection": "close"}}},
-            "script": {"rack_1_wake": {"sequence": send("on")}, "rack_1_shutdown": {"sequence": send("off")}},
-            "template": [
-                {"button": [{"name": "rack_1", "press": send("press")}]},
-                {"switch": [{**relay, "turn_on": send("on"), "turn_off": send("off")}]},
-                {"switch": [{**pulse, "turn_on": send("press"), "turn_off": []}]},
-            ],
-        }
+    def __init__(self, folder, integrations):
+        self.folder, self.port = folder, free_port()
+        http = {"server_host": "127.0.0.1", "server_port": self.port}
+        configuration = {"homeassistant": {}, "http": http, "api": {}, **integrations}
         (folder / "configuration.yaml").write_text(yaml.safe_dump(configuration, sort_keys=False))
+        self.start()
+
+    def start(self):
+        tokens = self.folder / "tokens.json"
+        tokens.unlink(missing_ok=True)
         script = Path(__file__).with_name("home_assistant_server.py")
-        command = [os.environ["HOME_ASSISTANT_PYTHON"], "-P", script, folder]
-        self.process = ServerProcess(command, folder / "server.log", (folder / "tokens.json").exists)
-        self.tokens = json.loads((folder / "tokens.json").read_text())
+        command = [os.environ["HOME_ASSISTANT_PYTHON"], "-P", script, self.folder]
+        self.process = ServerProcess(command, self.folder / "server.log", tokens.exists, timeout=180)
+        self.tokens = json.loads(tokens.read_text())
 
     def call(self, path, body=None):
         headers = {"Authorization": f"Bearer {self.tokens['system-admin']}"}
@@ -134,6 +122,30 @@ class HomeAssistantServer:
             response = session.request("POST" if body else "GET", url, json=body, headers=headers, timeout=30)
         response.raise_for_status()
         return response.json()
+
+
+class HomeAssistantServer(HomeAssistantProcess):
+    """Its entities send their commands to `callback_port`, where a `RealHomeAssistant` listens."""
+
+    def __init__(self, folder):
+        self.callback_port = free_port()
+
+        def send(command):
+            return [{"action": "rest_command.machine", "data": {"command": command}}]
+
+        url = f"http://127.0.0.1:{self.callback_port}/{{{{ command }}}}"
+        relay = {"name": "rack_1", "state": "{{ is_state('binary_sensor.rack_1', 'on') }}"}
+        pulse = {"name": "rack_1_pulse", "state": "{{ false }}"}
+        integrations = {
+            "rest_command": {"machine": {"url": url, "headers": {"Connection": "close"}}},
+            "script": {"rack_1_wake": {"sequence": send("on")}, "rack_1_shutdown": {"sequence": send("off")}},
+            "template": [
+                {"button": [{"name": "rack_1", "press": send("press")}]},
+                {"switch": [{**relay, "turn_on": send("on"), "turn_off": send("off")}]},
+                {"switch": [{**pulse, "turn_on": send("press"), "turn_off": []}]},
+            ],
+        }
+        super().__init__(folder, integrations)
 
 
 class RealHomeAssistant(HomeAssistant):

@@ -2,20 +2,15 @@
 
 import contextlib
 import json
-import subprocess
 import threading
-from datetime import UTC, datetime, timedelta
 from types import MappingProxyType
 
 from paho.mqtt import client as paho
 from paho.mqtt.enums import CallbackAPIVersion
 
 from devices.base import Device, Fault, RejectedCommandError
-from devices.process import ServerProcess, tcp_ready
-from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
-from kube_sandbox.net import free_port
+from devices.mosquitto import Mosquitto
 
-_DAY = timedelta(days=1)
 _TIMEOUT = 30
 
 
@@ -44,12 +39,10 @@ class _BrokerDevice(Device):
         self.fields = fields
         self.secrets = {"username": "autoscaler", "password": "s3cret-pw-7"}
         self.wrong_secrets = {"username": "autoscaler", "password": "an0ther"}
-        self.port, self.secure_port = free_port(), free_port()
-        now = datetime.now(UTC)
-        signer, stranger = (create_ca(name, now, _DAY) for name in ("home", "other"))
-        self.authority, self.stranger = signer.certificate.decode(), stranger.certificate.decode()
-        self._key_pair = issue_server_certificate(signer, ["127.0.0.1"], now, _DAY)
-        self._server = self._plug = None
+        self._broker = Mosquitto(self.folder)
+        self.port, self.secure_port = self._broker.port, self._broker.secure_port
+        self.authority, self.stranger = self._broker.authority, self._broker.stranger
+        self._plug = None
 
     def settings(self):
         locked = {"commandTopic": "locked/set"} if self.machine.rejects_commands else {}
@@ -64,20 +57,8 @@ class _BrokerDevice(Device):
         return self._plug.publish(topic, text, qos=1, retain=retain)
 
     def __enter__(self):
-        users, acl, conf = (self.folder / name for name in ("users", "acl", "mosquitto.conf"))
-        users.write_text("plug:plug\n{username}:{password}\n".format(**self.secrets))
-        acl.write_text("user plug\ntopic readwrite #\nuser autoscaler\ntopic deny locked/#\ntopic readwrite #\n")
-        for path in (users, acl):
-            path.chmod(0o600)
-        subprocess.run(["mosquitto_passwd", "-U", users], check=True, capture_output=True)
-        for name, data in (("tls.crt", self._key_pair.certificate), ("tls.key", self._key_pair.key)):
-            (self.folder / name).write_bytes(data)
-        conf.write_text(
-            f"listener {self.secure_port} 127.0.0.1\ncertfile {self.folder / 'tls.crt'}\n"
-            f"keyfile {self.folder / 'tls.key'}\nlistener {self.port} 127.0.0.1\nallow_anonymous false\nuser root\n"
-            f"password_file {users}\nacl_file {acl}\npersistence false\nset_tcp_nodelay true\n"
-        )
-        self._server = ServerProcess(["mosquitto", "-c", conf], self.folder / "mosquitto.log", tcp_ready(self.port))
+        acl = "user plug\ntopic readwrite #\nuser autoscaler\ntopic deny locked/#\ntopic readwrite #\n"
+        self._broker.start({"plug": "plug", self.secrets["username"]: self.secrets["password"]}, acl)
         self.plug_in()
         return self
 
@@ -105,10 +86,8 @@ class _BrokerDevice(Device):
         self._plug = None  # Destroying the client closes its internal sockets.
 
     def stop(self):
-        if self._server is not None:
-            self.unplug()
-            self._server.stop()
-            self._server = None
+        self.unplug()
+        self._broker.stop()
 
     def _switch(self, payload):
         with contextlib.suppress(RejectedCommandError):

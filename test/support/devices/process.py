@@ -15,13 +15,14 @@ class ServerProcess:
         command: The program and its arguments.
         log: The file that receives stdout and stderr.
         ready: Polled until it returns True.
+        timeout: Seconds to wait for that.
     """
 
-    def __init__(self, command, log, ready):
+    def __init__(self, command, log, ready, timeout=_TIMEOUT):
         self._log = log
         with log.open("w") as output:
             self._process = subprocess.Popen(command, stdout=output, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
-        deadline = time.monotonic() + _TIMEOUT
+        deadline = time.monotonic() + timeout
         pause = threading.Event()
         while not ready():
             if self._process.poll() is not None or time.monotonic() > deadline:

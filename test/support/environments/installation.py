@@ -11,6 +11,7 @@ from environments.cluster import KubectlCluster
 from environments.config import Environment
 from environments.installers import AUTOSCALER, Helm, Kustomize, Release
 from homelab_api.crd import definitions
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
 CRDS_PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -40,10 +41,16 @@ class Installation:
         return [path for path in self._paths if self._cluster.get(path)]
 
     def install(
-        self, *, image: str | None = None, host_access: bool = False, ups_server: str = "", force: bool = False
+        self,
+        *,
+        image: str | None = None,
+        host_access: bool = False,
+        ups_server: str = "",
+        mqtt_broker: str = "",
+        force: bool = False,
     ) -> None:
         """Install or upgrade, and wait for a leader. Without `force`, an unchanged release is not applied again."""
-        release = Release(image or self._env.image, host_access, ups_server)
+        release = Release(image or self._env.image, host_access, ups_server, mqtt_broker)
         if force or self._history[-1:] != [release]:
             self.past_logs |= self._cluster.logs(OPERATOR_NAMESPACE)
             self._history.append(release)
@@ -118,7 +125,9 @@ class Installation:
         return (self._cluster.get(_LEASE) or {}).get("spec", {}).get("holderIdentity") or ""
 
     def _pods(self, deployment: str) -> list[dict]:
-        return [pod for pod in self._cluster.items(_PODS) if pod["metadata"]["name"].startswith(f"{deployment}-")]
+        pods = [pod for pod in self._cluster.items(_PODS) if pod["metadata"]["name"].startswith(f"{deployment}-")]
+        # The bridge's name starts with that of the operator.
+        return [pod for pod in pods if deployment != MANAGER or HOME_ASSISTANT_ACCOUNT not in pod["metadata"]["name"]]
 
     def command(self, *arguments: str, code: int = 0) -> str:
         """Run `homelab-autoscaler` locally, require the exit code `code`, and return stdout plus stderr."""

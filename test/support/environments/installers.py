@@ -14,6 +14,7 @@ from installed.helm import CHART
 
 from environments.cluster import KubectlCluster
 from environments.config import Environment
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
 from homelab_autoscaler.install.policies.wake_on_lan import WAKE_IMAGE_POLICY
 from homelab_autoscaler.install.roles import MANAGER
 
@@ -35,6 +36,8 @@ class Release:
     """Whether to enable the reclaim agent and Wake-on-LAN, whose pods run in the namespaces of a node."""
     ups_server: str = ""
     """The address of a NUT server that the operator may contact."""
+    mqtt_broker: str = ""
+    """The URL of the broker for the Home Assistant bridge."""
 
 
 def kustomize_patch(kind: str, name: str, *values: tuple[str, object]) -> dict:
@@ -64,6 +67,7 @@ class Helm:
             "agent": {"enabled": release.host_access},
             "wakeOnLan": {"enabled": release.host_access},
             "ups": {"servers": [{"address": release.ups_server}] if release.ups_server else []},
+            "homeAssistant": {"broker": release.mqtt_broker},
             "clusterAutoscaler": {
                 "enabled": True,
                 "image": _image_values(autoscaler_image(self._env, self._cluster)),
@@ -134,10 +138,13 @@ class Kustomize:
         if release.host_access:
             resources.append(config / "agent")
             components.append(config / "components/wake-on-lan")
+        if release.mqtt_broker:
+            components.append(config / "components/home-assistant")
         if self._env.component:
             components.append(self._env.component)
         image = (f"{CONTAINER}/image", release.image)
         flags = [(f"{CONTAINER}/args/-", f"--ups-server={release.ups_server}")] if release.ups_server else []
+        broker = (f"{CONTAINER}/args/-", f"--broker={release.mqtt_broker}")
         autoscaler = kustomize_patch(
             "Deployment",
             AUTOSCALER,
@@ -153,6 +160,7 @@ class Kustomize:
                 "patches": [
                     kustomize_patch("Deployment", MANAGER, image, *flags),
                     kustomize_patch("DaemonSet", "reclaim-agent", image),
+                    kustomize_patch("Deployment", HOME_ASSISTANT_ACCOUNT, image, broker),
                     autoscaler,
                 ],
             }

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from harness.scenarios.lifecycle import Scenario
     from harness.scenarios.result import ScenarioRun
     from homelab_simulation.machines.ledger import LedgerEntry
+    from kube_sandbox.apiserver import Fault as ApiFault
 
 _QUICK_MACHINE = {"boot_seconds": 0.7, "stop_seconds": 0.2, "firmware_delay": 0.05}
 TIME_FACTOR = 30.0
@@ -207,6 +208,14 @@ class HarnessCluster:
         spec = MachineSpec(name, NodeSpec(name), Behaviour(**_QUICK_MACHINE), initially_on=True)
         self._cluster.call(lambda _: self._room.fleet.add(spec))
         return self._room.url
+
+    def add_fault(self, fault: ApiFault) -> None:
+        """Inject a fault into the embedded API server."""
+        self._cluster.call(lambda plane: plane.server.faults.add(fault))
+
+    def clear_faults(self) -> None:
+        """Remove all injected faults."""
+        self._cluster.call(lambda plane: plane.server.faults.clear())
 
     def set_behaviour(self, machine: str, **values: object) -> None:
         """Change fields of a simulated machine's behaviour."""

@@ -29,8 +29,6 @@ from kube_sandbox.net import free_port
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from kube_sandbox.apiserver import Fault
-
 ROOT = Path(__file__).parents[3]
 PATH = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
 OPERATOR_NAMESPACE = InstallNamespaces().manager
@@ -180,14 +178,6 @@ class InstalledCluster(HarnessCluster):
                     request.verb, request.group, request.full_resource, request.namespace, request.name, allowed
                 )
             )
-
-    def add_fault(self, fault: Fault) -> None:
-        """Inject a fault into the API server."""
-        self._cluster.call(lambda plane: plane.server.faults.add(fault))
-
-    def clear_faults(self) -> None:
-        """Remove all injected faults."""
-        self._cluster.call(lambda plane: plane.server.faults.clear())
 
     def kubeconfig_of(self, user: str, groups: tuple[str, ...] = ()) -> str:
         """Return the path of a kubeconfig that authenticates as `user`."""

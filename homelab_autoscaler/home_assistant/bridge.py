@@ -1,0 +1,196 @@
+"""Keeps the broker's retained messages equal to the cluster's state, and passes commands to the `CommandRunner`."""
+
+from __future__ import annotations
+
+import random
+import threading
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import format_time
+from homelab_autoscaler.home_assistant.broker import BrokerError, Connection
+from homelab_autoscaler.home_assistant.commands import Command
+from homelab_autoscaler.home_assistant.discovery import OFFLINE, ONLINE, device_messages
+from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
+from homelab_autoscaler.views.snapshot import snapshot_from_cache
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.home_assistant.broker import Broker
+    from homelab_autoscaler.home_assistant.commands import CommandRunner
+    from homelab_autoscaler.home_assistant.devices import Device, DeviceReader, Switch
+    from homelab_autoscaler.home_assistant.discovery import Topics
+    from homelab_autoscaler.runtime import Cache, StopSignal
+
+MIN_INTERVAL: Final = 0.5
+"""Seconds between two updates. This also limits each switch to one command in that time."""
+MAX_INTERVAL: Final = 5.0
+"""Seconds after which the caches are read without a change, because energy totals and freezes depend on the time."""
+STALE_AFTER: Final = 10.0
+"""Seconds for which a watch may fail before the devices become unavailable. Brief failures are normal."""
+_LIVENESS_TIMEOUT: Final = 300.0
+_RECONNECT_BACKOFF: Final = BackoffOptions(base=0.5, cap=15.0)
+_log = structlog.get_logger(__name__)
+
+
+class _Inbox:
+    """Collects what paho's thread receives. A flood of commands cannot make it grow.
+
+    Attributes:
+        switches: The device ID and switch of each command topic. Commands on other topics are dropped.
+        commands: The latest command on each topic, in the order of arrival.
+        stored_topics: This cluster's topics that had a retained message when the connection began.
+        has_home_assistant_started: Home Assistant has announced its start.
+        unknown_topic: The topic of the latest dropped command, or "".
+    """
+
+    def __init__(self, switches: dict[str, tuple[str, Switch]]) -> None:
+        self.switches = switches
+        self.commands: dict[str, Command] = {}
+        self.stored_topics: set[str] = set()
+        self.has_home_assistant_started = False
+        self.unknown_topic = ""
+
+    def add(self, topics: Topics, topic: str, payload: bytes, *, retained: bool, now: float) -> None:
+        if topic in self.switches:
+            command = Command.parse(*self.switches[topic], payload, retained=retained, received_at=now)
+            if not command.problem:  # An invalid message does not replace a command.
+                self.commands.pop(topic, None)
+            self.commands.setdefault(topic, command)
+        elif topic == topics.home_assistant_status:
+            self.has_home_assistant_started |= payload == ONLINE.encode() and not retained
+        elif topic.endswith("/set"):
+            self.unknown_topic = topic
+        elif retained and topics.describes_own_device(topic):
+            self.stored_topics.add(topic)
+
+
+class Bridge:
+    """Runs the bridge. It keeps no state that matters after a restart.
+
+    Args:
+        cache: Informers for `WATCHED_KINDS`. They must be synced before `run`, or existing devices would be removed.
+        broker: The MQTT broker.
+        topics: The cluster's topics.
+        reader: Builds the devices.
+        runner: Executes commands.
+    """
+
+    def __init__(
+        self, cache: Cache, broker: Broker, topics: Topics, reader: DeviceReader, runner: CommandRunner
+    ) -> None:
+        self._cache = cache
+        self._broker = broker
+        self._topics = topics
+        self._reader = reader
+        self._runner = runner
+        self._clock = runner.actor.clock
+        self._changed = threading.Condition()  # Guards the next two fields.
+        self._has_work = False
+        self._inbox = _Inbox({})
+        self._published: dict[str, str | None] = {}
+        """The payload that the broker retains on each topic, or None if it must be published again."""
+        self._last_commands: dict[str, dict[str, str]] = {}
+        self._stale_since: float | None = None
+        self._active_at = self._clock.monotonic()
+        for informer in cache.informers():
+            informer.add_handler(lambda _: self._wake(), name="home-assistant", direct=True)
+
+    def check_ready(self) -> None:
+        """Raise an error unless the devices are available in Home Assistant."""
+        if self._published.get(self._topics.availability) != ONLINE:
+            raise RuntimeError("the broker or the API server is not connected")
+
+    def check_live(self) -> None:
+        """Raise an error if the main loop is stuck. The broker would not notice, because paho's thread still runs."""
+        if self._clock.monotonic() - self._active_at > _LIVENESS_TIMEOUT:
+            raise RuntimeError("the main loop is stuck")
+
+    def run(self, stop: StopSignal) -> None:
+        """Connect to the broker, and reconnect after each failure, until `stop` is set."""
+        stop.on_set(self._wake)
+        backoff = Backoff(self._clock, random.Random(), _RECONNECT_BACKOFF)  # noqa: S311 - only used for jitter
+        while not stop.is_set():
+            self._active_at = self._clock.monotonic()
+            connection = Connection(self._topics, self._receive, self._wake)
+            try:
+                with connection.open(self._broker):
+                    self._serve(connection, stop)
+            except BrokerError as error:
+                _log.error("not connected to the MQTT broker", host=self._broker.host, reason=str(error))
+            self._published, self._inbox = {}, _Inbox({})
+            backoff.wait(stop)
+
+    def _serve(self, connection: Connection, stop: StopSignal) -> None:
+        while not stop.is_set():
+            self._active_at = self._clock.monotonic()
+            if connection.failure:
+                raise BrokerError(connection.failure)
+            if connection.is_subscribed:
+                self._update(connection)
+                self._clock.sleep(MIN_INTERVAL, stop)
+            with self._changed:
+                if not self._has_work:
+                    self._clock.wait(self._changed, MAX_INTERVAL)
+                self._has_work = False
+
+    def _wake(self) -> None:
+        with self._changed:
+            self._has_work = True
+            self._changed.notify()
+
+    def _receive(self, topic: str, payload: bytes, retained: bool) -> None:  # noqa: FBT001 - a callback
+        with self._changed:
+            self._inbox.add(self._topics, topic, payload, retained=retained, now=self._clock.monotonic())
+            self._wake()
+
+    def _update(self, connection: Connection) -> None:
+        topics = self._topics
+        devices = self._reader.read(snapshot_from_cache(self._cache, self._clock.now()))
+        switches = {topics.command(key, switch): (key, switch) for key in devices for switch in devices[key].switches}
+        with self._changed:
+            inbox, self._inbox = self._inbox, _Inbox(switches)
+        if inbox.unknown_topic:
+            _log.warning("ignoring a command for an unknown switch", topic=sanitize_message(inbox.unknown_topic, 500))
+        if inbox.has_home_assistant_started:
+            self._published = dict.fromkeys(self._published)
+        self._published = dict.fromkeys(inbox.stored_topics) | self._published
+        commands = [command for topic, command in inbox.commands.items() if topic in switches]
+        if self._is_stale():
+            if commands:
+                _log.warning("ignoring commands, because the API server is unreachable", count=len(commands))
+            self._publish(connection, {topics.availability: OFFLINE})
+            return
+        for command in commands:
+            result = self._runner.run(command, devices[command.device_id])
+            self._last_commands[command.device_id] = {"result": result, "at": format_time(self._clock.now())}
+        self._publish_devices(connection, devices)
+
+    def _publish_devices(self, connection: Connection, devices: dict[str, Device]) -> None:
+        self._last_commands = {key: entry for key, entry in self._last_commands.items() if key in devices}
+        messages: dict[str, str] = {}
+        for key, device in devices.items():
+            messages |= device_messages(self._topics, device, self._last_commands.get(key))
+        messages[self._topics.availability] = ONLINE  # Last, so that Home Assistant never shows an old state.
+        # In this order, a device is removed before its state, which its entities could not parse when it is empty.
+        for topic in sorted(self._published.keys() - messages.keys(), key=lambda topic: topic.endswith("/state")):
+            connection.retain(topic, "")
+            del self._published[topic]
+        self._publish(connection, messages)
+
+    def _publish(self, connection: Connection, messages: dict[str, str]) -> None:
+        for topic, payload in messages.items():
+            if self._published.get(topic) != payload:
+                connection.retain(topic, payload)
+                self._published[topic] = payload
+                if topic == self._topics.availability:
+                    _log.info("published the availability", availability=payload, cluster=self._topics.cluster)
+
+    def _is_stale(self) -> bool:
+        now = self._clock.monotonic()
+        if not self._cache.stale():
+            self._stale_since = None
+        elif self._stale_since is None:
+            self._stale_since = now
+        return self._stale_since is not None and now - self._stale_since >= STALE_AFTER

@@ -1,0 +1,170 @@
+"""One MQTT 5 connection to the broker. Neither side keeps anything for the next connection."""
+
+from __future__ import annotations
+
+import ssl
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from paho.mqtt.packettypes import PacketTypes
+from paho.mqtt.reasoncodes import ReasonCode
+from paho.mqtt.subscribeoptions import SubscribeOptions
+
+from homelab_autoscaler.home_assistant.discovery import OFFLINE
+from homelab_autoscaler.power.replies import describe_error
+from homelab_autoscaler.power.transport.mqtt_client import close_client, connect_client, new_client
+from homelab_autoscaler.power.transport.tls import context_for_pem
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
+
+    from paho.mqtt import client as paho
+
+    from homelab_autoscaler.home_assistant.discovery import Topics
+
+_DISCONNECT_WITH_WILL: Final = 0x04
+_CREDENTIALS: Final = "the Secret in the Helm value homeAssistant.secretName"
+
+
+class BrokerError(Exception):
+    """The connection failed or has ended. The message tells the user why, and contains no credentials."""
+
+
+@dataclass(frozen=True, slots=True)
+class Broker:
+    """How to reach the broker.
+
+    Attributes:
+        credentials: A directory with the optional files `username`, `password` and `ca.crt`. They are read for each
+            connection, so they can change without a restart.
+    """
+
+    host: str
+    port: int
+    uses_tls: bool
+    credentials: Path | None
+
+    def read_login(self) -> tuple[str, str] | None:
+        """Return the user name and password, or None to connect anonymously."""
+        username, password = self._read("username"), self._read("password")
+        if password and not username:
+            raise BrokerError(f"there is a password but no user name. Add the key username to {_CREDENTIALS}")
+        return (username, password) if username else None
+
+    def read_tls_context(self) -> ssl.SSLContext | None:
+        """Return the TLS context, or None for an unencrypted connection."""
+        ca = self._read("ca.crt")
+        if not self.uses_tls:
+            if ca:  # The user expects encryption, so do not send the password without it.
+                raise BrokerError(
+                    f"ca.crt has no effect without TLS. Use mqtts://, or remove ca.crt from {_CREDENTIALS}"
+                )
+            return None
+        try:
+            return context_for_pem(ca) if ca else ssl.create_default_context()
+        except (ssl.SSLError, TypeError):
+            raise BrokerError(f"ca.crt is not a PEM certificate. Correct it in {_CREDENTIALS}") from None
+
+    def _read(self, key: str) -> str:
+        try:
+            return (self.credentials / key).read_text(encoding="utf-8").rstrip("\r\n") if self.credentials else ""
+        except FileNotFoundError:
+            return ""
+        except (OSError, UnicodeError) as error:
+            raise BrokerError(f"cannot read {key} as text ({describe_error(error)}). Check {_CREDENTIALS}") from None
+
+
+class Connection:
+    """A connection with a last will and the bridge's subscriptions. The callbacks run in paho's thread.
+
+    Args:
+        topics: The cluster's topics.
+        on_message: Receives the topic, the payload and the retain flag.
+        on_change: Called when `is_subscribed` or `failure` changes.
+
+    Attributes:
+        is_subscribed: Commands are being received.
+        failure: Why the connection has ended, or "".
+    """
+
+    def __init__(
+        self, topics: Topics, on_message: Callable[[str, bytes, bool], None], on_change: Callable[[], None]
+    ) -> None:
+        self._topics = topics
+        self._deliver = on_message
+        self._on_change = on_change
+        self._client: paho.Client | None = None
+        self.is_subscribed = False
+        self.failure = ""
+
+    @contextmanager
+    def open(self, broker: Broker) -> Iterator[None]:
+        """Connect, and have the broker publish the last will when the block ends.
+
+        Raises:
+            BrokerError: The credentials are unusable, or the broker is unreachable or not trusted.
+        """
+        client = new_client(broker.read_login(), broker.read_tls_context(), self._topics.client_id)
+        client.will_set(self._topics.availability, OFFLINE, qos=1, retain=True)
+        client.on_connect = self._on_connect
+        client.on_subscribe = self._on_subscribe
+        client.on_publish = self._on_publish
+        client.on_message = self._on_message
+        client.on_disconnect = self._on_disconnect
+        try:
+            connect_client(client, broker.host, broker.port)
+        except (OSError, UnicodeError) as error:
+            is_untrusted = isinstance(error, ssl.SSLCertVerificationError)
+            fix = f"ca.crt in {_CREDENTIALS}" if is_untrusted else "the Helm value homeAssistant.broker and the network"
+            raise BrokerError(f"cannot connect ({describe_error(error)}). Check {fix}") from None
+        self._client = client
+        client.loop_start()
+        try:
+            yield
+        finally:
+            self._client = None
+            close_client(client, ReasonCode(PacketTypes.DISCONNECT, identifier=_DISCONNECT_WITH_WILL))
+
+    def retain(self, topic: str, payload: str) -> None:
+        """Publish a retained message. An empty payload deletes the topic's retained message."""
+        assert self._client is not None
+        self._client.publish(topic, payload, qos=1, retain=True)
+
+    def _fail(self, message: str) -> None:
+        self.failure = self.failure or message
+        self._on_change()
+
+    def _on_connect(self, client: paho.Client, _data: object, _flags: object, code: ReasonCode, _: object) -> None:
+        if code.is_failure:
+            self._fail(f"the broker rejected the connection ({code}). It must support MQTT 5. Check {_CREDENTIALS}")
+            return
+        # The broker never replays a retained command, and keeps the retain flag of a live one.
+        commands = SubscribeOptions(retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND)
+        # On the other topics, the flag marks the messages that the broker had stored before.
+        others = (self._topics.config(), self._topics.state(), self._topics.home_assistant_status)
+        client.subscribe(
+            [(self._topics.command(), commands), *((topic, SubscribeOptions(noLocal=True)) for topic in others)]
+        )
+
+    def _on_subscribe(self, _client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _: object) -> None:
+        if denial := next((code for code in codes if code.is_failure), None):
+            self._fail(f"the broker rejected a subscription ({denial}). Check the broker's ACL")
+        else:
+            self.is_subscribed = True
+            self._on_change()
+
+    def _on_publish(self, _client: paho.Client, _data: object, _mid: int, code: ReasonCode, _: object) -> None:
+        if code.is_failure:  # The next connection publishes everything again.
+            self._fail(f"the broker rejected a message ({code}). Check the broker's ACL")
+
+    def _on_message(self, _client: paho.Client, _data: object, message: paho.MQTTMessage) -> None:
+        with suppress(UnicodeError):  # paho decodes the topic on access.
+            self._deliver(message.topic, message.payload, bool(message.retain))
+
+    def _on_disconnect(self, _client: paho.Client, _data: object, _flags: object, code: ReasonCode, _: object) -> None:
+        self._fail(
+            f"the connection has ended ({code}). If this repeats, check the broker's log, and that no other cluster "
+            "has the same homeAssistant.clusterName"
+        )

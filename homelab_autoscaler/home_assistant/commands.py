@@ -1,0 +1,128 @@
+"""Executes the commands of the switches. Every client of the broker may have sent them, so they are untrusted."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.actions import claims, freezes, reclaims
+from homelab_autoscaler.actions.base import Outcome
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.home_assistant.devices import MAX_STATE_LENGTH, Switch, find_user_freeze, is_kept_on
+from homelab_autoscaler.home_assistant.discovery import OFF, ON, SWITCH_NAMES
+from homelab_autoscaler.runtime import ApiError, TransportError
+from homelab_autoscaler.runtime.deadline import time_limit
+
+if TYPE_CHECKING:
+    from datetime import timedelta
+
+    from homelab_autoscaler.actions.base import Actor
+    from homelab_autoscaler.home_assistant.devices import Device
+
+MAX_COMMAND_AGE: Final = 15.0
+"""Seconds for which a command may wait. After that, the user no longer expects it to take effect."""
+_ACTION_TIMEOUT: Final = 20.0
+_POSITIONS: Final = {ON.encode(): True, OFF.encode(): False}
+_UNCHANGED: Final = "nothing to change"
+_log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A message on the command topic of a switch.
+
+    Attributes:
+        device_id: The ID of the switch's device.
+        turn_on: The requested position, or None if the message is invalid.
+        problem: Why the message is invalid, or "".
+        received_at: The monotonic time in seconds.
+    """
+
+    device_id: str
+    switch: Switch
+    turn_on: bool | None
+    problem: str
+    received_at: float
+
+    @classmethod
+    def parse(cls, device_id: str, switch: Switch, payload: bytes, *, retained: bool, received_at: float) -> Command:
+        """Return the command in a message. The payload is never quoted, because it would reach logs and sensors."""
+        if retained:
+            problem = "retained commands are ignored. Publish the command without the retain flag"
+        else:
+            problem = "" if payload in _POSITIONS else f"the payload must be {ON} or {OFF}"
+        return cls(device_id, switch, None if problem else _POSITIONS[payload], problem, received_at)
+
+
+@dataclass(frozen=True, slots=True)
+class CommandRunner:
+    """Executes commands. Each one reads its objects from the API server, because the caches may lag behind the last.
+
+    Attributes:
+        actor: The bridge's identity.
+        freeze_duration: The length of a freeze that the switch starts.
+    """
+
+    actor: Actor
+    freeze_duration: timedelta
+
+    def run(self, command: Command, device: Device) -> str:
+        """Execute a command, and log and return the result for the user."""
+        target = device.target
+        log = _log.bind(namespace=target.namespace, name=target.name, switch=command.switch, turn_on=command.turn_on)
+        try:
+            with time_limit(self.actor.clock, _ACTION_TIMEOUT):
+                outcome = self._execute(command, target)
+        except (ActionError, ApiError) as error:
+            # Without a response, it is unknown whether the API server has applied a write.
+            verdict = "Failed" if isinstance(error, TransportError) else "Rejected"
+            detail = str(error)
+            log.warning("command not done", verdict=verdict, reason=detail)
+        else:
+            verdict, detail = "Done", "; ".join(line.rstrip(".") for line in (*outcome.warnings, *outcome.messages))
+            log.info("command done", result=detail)
+        return sanitize_message(f"{verdict} ({SWITCH_NAMES[command.switch]}): {detail}", MAX_STATE_LENGTH)
+
+    def _execute(self, command: Command, cached: Node | Group) -> Outcome:
+        if command.turn_on is None:
+            raise ActionError(command.problem)
+        if self.actor.clock.monotonic() - command.received_at > MAX_COMMAND_AGE:
+            raise ActionError("the command waited too long for earlier commands. Try again")
+        client = self.actor.client
+        if isinstance(cached, Group):
+            return self._freeze(client.get(Group, cached.name, cached.namespace), turn_on=command.turn_on)
+        slot = client.get(Node, cached.name, cached.namespace)
+        action = self._keep_on if command.switch is Switch.KEEP_ON else self._reclaim
+        return action(slot, turn_on=command.turn_on)
+
+    def _keep_on(self, slot: Node, *, turn_on: bool) -> Outcome:
+        slot_claims = list_claims_for_slots(self.actor.client, slot.namespace, {slot.name})
+        if turn_on != is_kept_on(slot, slot_claims, self.actor.clock.now()):
+            if turn_on:
+                return claims.claim(self.actor, slot, None)
+            return claims.release(self.actor, slot, manual_only=True)
+        if not turn_on and (other := next((claim for claim in slot_claims if claim.wants_machine), None)):
+            raise ActionError(
+                f"{slot.name} is requested by {describe_requester(other)}, and the switch releases only a manual claim"
+            )
+        return Outcome([_UNCHANGED])
+
+    def _reclaim(self, slot: Node, *, turn_on: bool) -> Outcome:
+        existing = reclaims.find_reclaim(self.actor.client, slot)
+        if turn_on == (existing is not None and not existing.deleting):
+            return Outcome([_UNCHANGED])
+        return reclaims.reclaim(self.actor, slot) if turn_on else reclaims.return_machine(self.actor, slot)
+
+    def _freeze(self, group: Group, *, turn_on: bool) -> Outcome:
+        now = self.actor.clock.now().replace(microsecond=0)
+        if turn_on == (find_user_freeze(group, now) is not None):
+            return Outcome([_UNCHANGED])  # A repeated command must not shorten or extend a freeze.
+        if turn_on:
+            return freezes.freeze(self.actor, group, now + self.freeze_duration)
+        return freezes.unfreeze(self.actor, group)

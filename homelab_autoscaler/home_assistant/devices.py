@@ -1,0 +1,144 @@
+"""Derives the state of each Home Assistant device from the cluster's objects. A device is a machine or a pool."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
+from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.reclaim_request import is_reclaimable
+from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.views.machine import group_by_slot
+from homelab_autoscaler.views.pool import PoolReporter
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping, Sequence
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import NodeClaimSpec
+    from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.views.machine import MachineObjects
+    from homelab_autoscaler.views.models import GroupReport, MachineReport
+    from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+WATCHED_KINDS: Final = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine)
+"""The bridge watches these kinds and the Kubernetes nodes. Pods and Jobs would add little, so it may not read them."""
+MAX_STATE_LENGTH: Final = 255
+"""Home Assistant ignores a longer state."""
+
+
+class Switch(StrEnum):
+    """A switch that an installation can offer."""
+
+    KEEP_ON = "keep-on"
+    RECLAIM = "reclaim"
+    FREEZE = "freeze"
+
+
+@dataclass(frozen=True, slots=True)
+class Device:
+    """A machine or a pool.
+
+    Attributes:
+        target: The machine's slot, or the pool's Group.
+        sensors: The value of each sensor, or None if it is unknown.
+        switches: The position of each switch that the device has.
+    """
+
+    target: Node | Group
+    sensors: Mapping[str, str | float | None]
+    switches: Mapping[Switch, bool]
+
+    @property
+    def id(self) -> str:
+        """A name for topics, which may not contain dots. Kubernetes names have no underscores, so it is unique."""
+        kind = "machine" if isinstance(self.target, Node) else "pool"
+        return f"{kind}_{self.target.namespace}_{self.target.name.replace('.', '_')}"
+
+
+class DeviceReader:
+    """Builds the devices from snapshots. Not thread-safe.
+
+    Args:
+        settings: The operator's settings.
+        switches: The switches that the installation offers.
+    """
+
+    def __init__(self, settings: Settings, switches: Collection[Switch]) -> None:
+        self._reporter = PoolReporter(settings, ScheduleStateCache())
+        self._switches = switches
+        self._kwh_by_slot_uid: dict[str, float] = {}
+
+    def read(self, snapshot: PoolSnapshot) -> dict[str, Device]:
+        """Return the device of each slot and Group, by ID."""
+        report = self._reporter.report(snapshot)
+        pools = {(pool.namespace, pool.name): pool for pool in report.groups}
+        machines = {f"{machine.namespace}/{machine.name}": machine for machine in report.machines}
+        devices = [self._pool(group, pools[group.namespace, group.name], snapshot.at) for group in snapshot.groups]
+        devices += [self._machine(machine, machines.get(machine.key)) for machine in group_by_slot(snapshot)]
+        for uid in self._kwh_by_slot_uid.keys() - {slot.uid for slot in snapshot.slots}:
+            del self._kwh_by_slot_uid[uid]
+        return {device.id: device for device in devices}
+
+    def _machine(self, machine: MachineObjects, report: MachineReport | None) -> Device:
+        """Return a machine's device. `report` is None after an unexpected error, which must not remove the device."""
+        slot = machine.slot
+        switches = {Switch.KEEP_ON: is_kept_on(slot, machine.claims, machine.at)}
+        if is_reclaimable(slot, machine.schedules):
+            switches[Switch.RECLAIM] = machine.reclaim is not None and not machine.reclaim.deleting
+        sensors = {
+            "status": report.status if report else None,
+            "reason": sanitize_message(report.message, MAX_STATE_LENGTH) if report else None,
+            "power": report.energy.watts if report else None,
+            "energy": self._highest_total(slot, report.energy.kwh_total if report else None),
+        }
+        return Device(slot, sensors, self._offered(switches))
+
+    def _pool(self, group: Group, report: GroupReport, now: datetime) -> Device:
+        freeze = find_user_freeze(group, now)
+        sensors = {
+            "machines_on": report.counts.on,
+            "power": report.energy.watts,
+            "frozen_until": format_time(freeze.until) if freeze and freeze.until else None,
+        }
+        return Device(group, sensors, self._offered({Switch.FREEZE: freeze is not None}))
+
+    def _offered(self, switches: Mapping[Switch, bool]) -> dict[Switch, bool]:
+        return {switch: is_on for switch, is_on in switches.items() if switch in self._switches}
+
+    def _highest_total(self, slot: Node, kwh: float | None) -> float | None:
+        """Keep the total from decreasing, which Home Assistant may count as a new meter.
+
+        The total includes the time since the last status update, so a delayed watch makes it too high for a while.
+        """
+        if kwh is not None:
+            self._kwh_by_slot_uid[slot.uid] = max(round(kwh, 3), self._kwh_by_slot_uid.get(slot.uid, 0.0))
+        return self._kwh_by_slot_uid.get(slot.uid)
+
+
+def is_kept_on(slot: Node, claims: Sequence[NodeClaim], now: datetime) -> bool:
+    """Return whether a user requests the machine, also with a claim that has failed or was shed and comes back."""
+    shed = ShedRecord.read(slot)
+    return (
+        any(claim.wants_machine and source_of(claim) is MANUAL and not _is_over(claim.spec, now) for claim in claims)
+        or find_claim_to_renew(slot, claims) is not None
+        or (shed is not None and shed.call is MANUAL.call and not _is_over(shed, now))
+    )
+
+
+def _is_over(request: NodeClaimSpec | ShedRecord, now: datetime) -> bool:
+    return request.expires_at is not None and request.expires_at <= now
+
+
+def find_user_freeze(group: Group, now: datetime) -> FreezeAnnotation | None:
+    """Return the active freeze that a user has set, or None. A dry run does not count, because no switch can end it."""
+    freeze = FreezeAnnotation.read(group)
+    return freeze if freeze is not None and freeze.is_active(now) else None

@@ -1,0 +1,142 @@
+"""The MQTT topics, and the retained messages that describe a device to Home Assistant.
+
+See https://www.home-assistant.io/integrations/mqtt/#device-discovery-payload.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import DisplayStatus, Node
+from homelab_autoscaler import package_version
+from homelab_autoscaler.home_assistant.devices import Switch
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from homelab_api.meta import JsonObject
+    from homelab_autoscaler.home_assistant.devices import Device
+
+ON: Final = "ON"
+OFF: Final = "OFF"
+ONLINE: Final = "online"
+OFFLINE: Final = "offline"
+SWITCH_NAMES: Final = {Switch.KEEP_ON: "Keep on", Switch.RECLAIM: "Reclaim", Switch.FREEZE: "Freeze"}
+
+_ROOT: Final = "homelab-autoscaler"
+_ORIGIN: Final = {"name": "Homelab Autoscaler", "sw_version": package_version()}
+_SWITCH_ICONS: Final = {Switch.KEEP_ON: "mdi:power", Switch.RECLAIM: "mdi:account", Switch.FREEZE: "mdi:snowflake"}
+_SENSORS: Final[dict[str, JsonObject]] = {
+    "status": {"name": "Status", "icon": "mdi:server", "device_class": "enum", "options": list(DisplayStatus)},
+    "reason": {"name": "Reason", "icon": "mdi:information-outline"},
+    "power": {"name": "Power", "device_class": "power", "state_class": "measurement", "unit_of_measurement": "W"},
+    "energy": {
+        "name": "Energy",
+        "device_class": "energy",
+        "state_class": "total_increasing",
+        "unit_of_measurement": "kWh",
+    },
+    "machines_on": {"name": "Machines on", "icon": "mdi:server", "state_class": "measurement"},
+    "frozen_until": {"name": "Frozen until", "device_class": "timestamp"},
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Topics:
+    """The topics of one cluster. A method returns a subscription filter if it is called without arguments.
+
+    Attributes:
+        cluster: A DNS label that distinguishes the clusters on one broker.
+        discovery_prefix: The discovery prefix of Home Assistant's MQTT integration.
+    """
+
+    cluster: str
+    discovery_prefix: str
+
+    @property
+    def client_id(self) -> str:
+        """The bridge's MQTT client ID."""
+        return f"{_ROOT}-{self.cluster}"
+
+    @property
+    def availability(self) -> str:
+        """The topic of the bridge's last will."""
+        return f"{_ROOT}/{self.cluster}/availability"
+
+    @property
+    def home_assistant_status(self) -> str:
+        """The topic on which Home Assistant announces that it has started."""
+        return f"{self.discovery_prefix}/status"
+
+    def config(self, device_id: str = "") -> str:
+        """Return the discovery topic of a device. The filter also matches the devices of other clusters."""
+        return f"{self.discovery_prefix}/device/{_ROOT}/{f'{self.cluster}_{device_id}' if device_id else '+'}/config"
+
+    def state(self, device_id: str = "+") -> str:
+        """Return the topic with the values of all entities of a device."""
+        return f"{_ROOT}/{self.cluster}/{device_id}/state"
+
+    def command(self, device_id: str = "+", switch: str = "+") -> str:
+        """Return the command topic of a switch."""
+        return f"{_ROOT}/{self.cluster}/{device_id}/{switch}/set"
+
+    def describes_own_device(self, topic: str) -> bool:
+        """Return whether this is the discovery topic or the state topic of a device of this cluster."""
+        is_config = topic.startswith(f"{self.discovery_prefix}/device/{_ROOT}/{self.cluster}_")
+        return is_config or (topic.startswith(f"{_ROOT}/{self.cluster}/") and topic.endswith("/state"))
+
+
+def device_messages(topics: Topics, device: Device, last_command: Mapping[str, str] | None) -> dict[str, str]:
+    """Return the payloads by topic. The state comes first, so that a new entity does not begin with an old one.
+
+    Args:
+        topics: The cluster's topics.
+        device: The device.
+        last_command: The `result` of the device's last command, and the time `at` which it ended.
+    """
+    # A switch that is being removed still reads its key.
+    positions = dict.fromkeys(Switch) | {switch: ON if is_on else OFF for switch, is_on in device.switches.items()}
+    state = {**device.sensors, **positions, "last_command": last_command or {"result": None, "at": None}}
+    return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
+
+
+def _config(topics: Topics, device: Device) -> JsonObject:
+    target, identifier = device.target, f"{_ROOT}/{topics.cluster}/{device.id}"
+
+    def entity(platform: str, key: str, options: JsonObject) -> JsonObject:
+        template = f"{{{{ value_json['{key}'] }}}}"
+        return {"platform": platform, "unique_id": f"{identifier}/{key}", "value_template": template, **options}
+
+    components = {key: entity("sensor", key, _SENSORS[key]) for key in device.sensors}
+    # A component that has only a platform removes its entity. Leaving the component out would keep the entity.
+    components |= {switch: {"platform": "switch"} for switch in Switch} | {"last_command": {"platform": "sensor"}}
+    for switch in device.switches:
+        command_topic = topics.command(device.id, switch)
+        options = {"name": SWITCH_NAMES[switch], "icon": _SWITCH_ICONS[switch], "command_topic": command_topic}
+        components[switch] = entity("switch", switch, options)
+    if device.switches:
+        options = {
+            "name": "Last command",
+            "icon": "mdi:message-text-outline",
+            "value_template": "{{ value_json.last_command.result }}",
+            # The time makes Home Assistant see a change when two commands have the same result.
+            "json_attributes_topic": topics.state(device.id),
+            "json_attributes_template": "{{ {'at': value_json.last_command.at} | tojson }}",
+        }
+        components["last_command"] = entity("sensor", "last_command", options)
+    is_machine = isinstance(target, Node)
+    return {
+        "device": {
+            "identifiers": [identifier],
+            "name": target.name if is_machine else f"Pool {target.name}",
+            "manufacturer": _ORIGIN["name"],
+            "model": "Machine" if is_machine else "Pool",
+            "model_id": f"{topics.cluster}/{target.namespace}",
+        },
+        "origin": _ORIGIN,
+        "availability_topic": topics.availability,
+        "state_topic": topics.state(device.id),
+        "components": components,
+    }

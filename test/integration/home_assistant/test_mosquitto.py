@@ -1,0 +1,229 @@
+"""The bridge's process with a real Mosquitto, which has the ACL from the guide."""
+
+import json
+import shlex
+import signal
+import subprocess
+from datetime import timedelta
+from http.client import HTTPConnection
+
+import pytest
+from doc_snippets import documented_commands
+from home_assistant_bridge import GUIDE, PASSWORDS, Observer
+
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from kube_sandbox.apiserver import Fault
+from kube_sandbox.net import free_port
+
+pytestmark = [pytest.mark.partners, pytest.mark.timeout(300)]
+
+POOL = "Pool pool"
+
+
+@pytest.fixture
+def home(broker):
+    with Observer(broker) as observer:
+        yield observer
+
+
+def synchronize(home):
+    """Return after the bridge has handled all earlier messages, without changing anything."""
+    home.send(POOL, "freeze", "?", "the payload must be")
+    home.send(POOL, "freeze", "OFF", "nothing to change")
+
+
+def probe(port, path):
+    connection = HTTPConnection("127.0.0.1", port, timeout=30)
+    try:
+        connection.request("GET", path)
+        return connection.getresponse().status
+    finally:
+        connection.close()
+
+
+@pytest.mark.requirement("SEC-901")
+def test_switches_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bridge):
+    machine, client, namespace = lab.machine, lab.pool.client, lab.pool.namespace
+    start_bridge("--freeze-duration=90m")
+    lab.manager()
+    home.until_state(machine, status="Off", reason="not claimed", power=2, keep_on="OFF", reclaim="OFF")
+
+    home.send(POOL, "freeze", "ON", "frozen until")
+    home.until_state(POOL, freeze="ON")
+    freeze = FreezeAnnotation.read(client.get(Group, "pool", namespace))
+    assert (freeze.reason, round((freeze.until - freeze.since) / timedelta(minutes=1))) == ("by Home Assistant", 90)
+    home.send(POOL, "freeze", "ON", "nothing to change")
+    home.send(machine, "keep-on", "ON", "is frozen")
+    home.send(machine, "keep-on", "ON", "nothing to change")
+    assert (len(lab.pool.claims()), lab.commands) == (1, [])
+
+    home.send(POOL, "freeze", "OFF", "unfrozen")
+    home.until_state(machine, status="Ready", reason="requested by a user (Home Assistant)", power=3600, keep_on="ON")
+    home.until_state(POOL, machines_on=1, power=3600, freeze="OFF", frozen_until=None)
+    home.send(machine, "keep-on", "OFF", "released")
+    home.until_state(machine, status="Off", keep_on="OFF")
+
+    home.send(machine, "reclaim", "ON", "reclaimed")
+    home.until_state(machine, status="Reclaimed", reclaim="ON")
+    assert client.get(NodeReclaim, machine, namespace).spec.reason == "by Home Assistant"
+    home.send(machine, "reclaim", "OFF", "returned")
+    home.until_state(machine, reclaim="OFF")
+    assert lab.commands == ["on", "off"]
+
+
+@pytest.mark.requirement("SEC-902")
+def test_bad_commands_change_nothing(lab, broker, home, start_bridge):
+    machine, namespace = lab.machine, lab.pool.namespace
+    base = f"homelab-autoscaler/home/machine_{namespace}_"
+    lab.pool.create_slot("server", "server")
+    claim = lab.pool.create_claim("server")
+    home.publish(f"{base}{machine}/reclaim/set", "ON", retain=True)
+    bridge = start_bridge("--cluster-name=home")
+    topic = home.command_topic(machine, "keep-on")
+    assert topic == f"{base}{machine}/keep-on/set"
+
+    home.send(machine, "keep-on", "ON", "Rejected (Keep on): retained commands are ignored", retain=True)
+    for payload in ("on", "", " ON", '{"state": "ON"}', b"\xff\x00", "ON" * 5_000_000):
+        home.publish(topic, payload)
+    home.until(lambda: "the payload must be ON or OFF" in home.state(machine)["last_command"]["result"])
+    home.send("server", "keep-on", "OFF", "Rejected (Keep on): server is requested by Cluster Autoscaler")
+    home.send("server", "keep-on", "ON", 'Rejected (Keep on): slot "server"')
+    with Observer(broker, "zigbee2mqtt") as stranger:
+        stranger.publish(topic, "ON")
+    for unknown in ("server/reclaim", "server/freeze", "missing/keep-on", "server/x"):  # "server" has no owner.
+        home.publish(f"{base}{unknown}/set", "ON")
+    bridge.until_logged("unknown switch")
+    synchronize(home)
+
+    assert bridge.stop(signal.SIGKILL)
+    home.until(lambda: not home.state(machine))
+    home.publish(topic, "ON")
+    bridge.start()
+    synchronize(home)
+    assert (lab.pool.claims(), lab.pool.client.list(NodeReclaim, namespace).items) == ([claim], [])
+    assert home.state(machine)["keep-on"] == home.state("server")["keep-on"] == "OFF"
+    assert "retained commands are ignored" in bridge.log()
+
+
+@pytest.mark.requirement("SEC-902")
+def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, start_bridge):
+    bridge = start_bridge()
+    topic = home.command_topic(lab.machine, "keep-on")
+    for payload in ["OFF", "ON"] * 300 + ["invalid"]:
+        home.publish(topic, payload)
+    synchronize(home)
+    assert [claim.spec.request.call for claim in lab.pool.claims() if claim.wants_machine] == [Call.MANUAL]
+    assert bridge.log().count("keep-on") < 300
+
+
+def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_bridge):
+    client, namespace = lab.pool.client, lab.pool.namespace
+    names = ["a.b", "a-b", "a.b.state", "x" * 63]
+    for name in names:
+        lab.pool.create_slot(name, name)
+    other_cluster = "homeassistant/device/homelab-autoscaler/other_pool_a_b/config"
+    home.publish(other_cluster, json.dumps({"device": {"name": "other"}}), retain=True)
+    bridge = start_bridge()
+    home.until(lambda: home.state(POOL) and home.devices().keys() == {*names, lab.machine, POOL, "other"})
+    assert home.entities("a.b") == {"status", "reason", "power", "energy", "keep-on", "last_command"}
+    assert "reclaim" in home.entities(lab.machine)
+
+    client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))
+    client.delete(Node, "a.b", namespace)
+    home.until(lambda: "a.b" not in home.devices() and "reclaim" not in home.entities(lab.machine))
+
+    assert bridge.stop() == 0
+    home.until(lambda: not home.state("a-b"))
+    for name in names[1:]:
+        client.delete(Node, name, namespace)
+    client.delete(Group, "pool", namespace)
+    bridge.start()
+    home.until(lambda: home.devices().keys() == {lab.machine, "other"} and len(home.retained) == 4)
+
+
+def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, broker, home, start_bridge):
+    port, record = free_port(), lab.world.recorder.open(lab.pool.namespace)
+    start_bridge(f"--health-address=127.0.0.1:{port}")
+    home.until_state(lab.machine, keep_on="OFF")
+    seen = len(home.history)
+    lab.annotate({"example.com/note": "irrelevant"})
+    synchronize(home)
+    assert {topic for topic, _ in home.history[seen:]} == {home.devices()[POOL]["state_topic"]}
+    assert len(list(record.changes())) == 1, "only the annotation was written"
+    assert (probe(port, "/readyz"), probe(port, "/healthz")) == (200, 200)
+
+    seen = len(home.history)
+    home.publish("homeassistant/status", "online")
+    home.until(lambda: dict(home.history[seen:]) == home.retained)
+    announced = home.retained
+
+    broker.stop()
+    home.until(lambda: probe(port, "/readyz") == 500)
+    assert probe(port, "/healthz") == 200
+    broker.start()
+    with Observer(broker) as restarted:
+        restarted.until(lambda: restarted.retained == announced)
+        restarted.send(lab.machine, "keep-on", "ON", "created")
+
+
+@pytest.mark.requirement("SEC-903")
+def test_tls_login_and_acl_problems_are_logged_and_fixed_without_a_restart(lab, broker, start_bridge, tmp_path):
+    (credentials := tmp_path / "credentials").mkdir()
+    (credentials / "ca.crt").write_text(broker.stranger)
+    bridge = start_bridge(f"--broker=mqtts://127.0.0.1:{broker.secure_port}")
+    bridge.until_logged("Check ca.crt in the Secret")
+    (credentials / "username").write_text("other")
+    (credentials / "ca.crt").write_text(broker.authority)
+    bridge.until_logged("the broker rejected the connection (Not authorized)")
+    broker.stop()
+    broker.start(acl="user homelab-autoscaler\ntopic readwrite homelab-autoscaler/#\n")
+    (credentials / "username").write_text("homelab-autoscaler")
+    bridge.until_logged("Check the broker's ACL")
+    broker.stop()
+    broker.start()
+    with Observer(broker) as home:
+        home.until_state(lab.machine, keep_on="OFF")
+
+
+def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, broker, home, start_bridge):
+    bridges = [start_bridge("--cluster-name=a"), start_bridge("--cluster-name=a-b", switches=())]
+    home.until(lambda: list(home.retained.values()).count("online") == 2)
+    configs = [json.loads(payload) for topic, payload in home.retained.items() if topic.endswith("/config")]
+    ids = [entity["unique_id"] for config in configs for entity in config["components"].values() if len(entity) > 1]
+    assert (len(configs), len(set(ids))) == (4, len(ids))
+    assert not [entry for entry in ids if "/a-b/" in entry and entry.endswith(("keep-on", "reclaim", "freeze"))]
+    home.publish(f"homelab-autoscaler/a-b/machine_{lab.pool.namespace}_{lab.machine}/keep-on/set", "ON")
+    bridges[1].until_logged("unknown switch")
+    assert lab.pool.claims() == []
+
+    for bridge in bridges:
+        bridge.stop()
+    home.until(lambda: list(home.retained.values()).count("offline") == 2)
+    (cleanup,) = documented_commands(GUIDE, "mosquitto_sub")
+    login = ["-p", str(broker.port), "-u", "home-assistant", "-P", PASSWORDS["home-assistant"]]
+    subprocess.run([*shlex.split(cleanup), "-h", "127.0.0.1", *login], capture_output=True, timeout=60, check=False)
+    home.until(lambda: not home.retained)
+
+
+@pytest.mark.exhaustive
+def test_devices_are_unavailable_but_kept_while_the_api_server_fails(lab, world, home, start_bridge):
+    scope = {"resource": "node*", "namespace": lab.pool.namespace}
+    # A watch can be cut only if it was opened while a fault was active.
+    world.add_fault(Fault(kind="error", verb="create", code=403, message="denied by a policy", **scope))
+    bridge = start_bridge()
+    topic = home.command_topic(lab.machine, "keep-on")
+    home.send(lab.machine, "keep-on", "ON", "Rejected (Keep on): denied by a policy")
+    world.clear_faults()
+
+    world.add_fault(Fault(kind="error", verb="watch", code=503, **scope))
+    world.add_fault(Fault(kind="watch-cut", **scope))
+    lab.annotate({"example.com/note": "ends the watch"})
+    home.until(lambda: not home.state(lab.machine))
+    home.publish(topic, "ON")
+    bridge.until_logged("ignoring commands")
+    assert lab.machine in home.devices()
+    world.clear_faults()
+    synchronize(home)
+    assert lab.pool.claims() == []

@@ -1,0 +1,130 @@
+"""The Home Assistant bridge with exactly its roles and its admission policy, and an attacker who has its token."""
+
+import json
+
+import pytest
+from home_assistant_bridge import ALL_SWITCHES, BridgeProcess, DocumentedBroker, Observer
+from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
+from yaml import CSafeLoader, load_all
+
+from homelab_api import names
+from homelab_api.core import Job, Pod, Secret
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.shed_record import ShedRecord
+
+pytestmark = [pytest.mark.security, pytest.mark.timeout(600)]
+
+USER = f"system:serviceaccount:{OPERATOR_NAMESPACE}:{HOME_ASSISTANT_ACCOUNT}"
+POLICY_DENIAL = f"the ServiceAccount {HOME_ASSISTANT_ACCOUNT} can"
+ALWAYS = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"], "timezone": "UTC"}
+
+
+@pytest.fixture(scope="module")
+def token(cluster):
+    """Install the component without its Deployment, and return a client with the bridge's token."""
+    files = (ROOT / "config/components/home-assistant" / f"{name}.yaml" for name in ("role", "policy", "deployment"))
+    objects = [body for path in files for body in load_all(path.read_text(), CSafeLoader)]
+    cluster.apply_objects([body for body in objects if body["kind"] != "Deployment"])
+    return cluster.client_for(USER)
+
+
+def create_schedule(pool, slot):
+    spec = {"slotRef": {"name": slot}, "schedule": ALWAYS, "killIfCommands": ["steam"]}
+    pool.client.create_json(ScheduledMachine, {"metadata": {"name": slot}, "spec": spec}, pool.namespace)
+
+
+@pytest.mark.requirement("SEC-901")
+@pytest.mark.usefixtures("token", "operator")
+def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_path):
+    pool.client.create_json(Group, {"metadata": {"name": "bridged"}, "spec": {}}, pool.namespace)
+    server, desk, shed = (cluster.add_machine(pool, f"bridged-{name}") for name in ("server", "desk", "shed"))
+    create_schedule(pool, desk)
+    flags = (f"--namespace={pool.namespace}", *ALL_SWITCHES)
+
+    def is_enabled():
+        return pool.client.get(ScheduledMachine, desk, pool.namespace).spec.is_enabled
+
+    with (
+        DocumentedBroker(tmp_path) as broker,
+        Observer(broker) as home,
+        BridgeProcess(tmp_path, broker, cluster.kubeconfig_of(USER), *flags) as bridge,
+    ):
+        home.send(server, "keep-on", "ON", "Done")
+        home.until_state(server, status="Ready", keep_on="ON")
+        home.send(server, "keep-on", "OFF", "released")
+        home.until_state(server, status="Off", keep_on="OFF")
+        assert cluster.commands(server) == ["on", "off"]
+
+        home.until_state(desk, status="Ready", keep_on="OFF")
+        home.send(desk, "keep-on", "OFF", "is requested by a schedule")
+        home.send(desk, "reclaim", "ON", "reclaimed")
+        pool.until("the schedule is disabled", lambda: not is_enabled())
+        home.send(desk, "reclaim", "OFF", "returned")
+        assert (is_enabled(), cluster.commands(desk)) == (True, ["on"])
+
+        home.send("Pool bridged", "freeze", "ON", "frozen until")
+        home.send("Pool bridged", "freeze", "OFF", "unfrozen")
+
+        cluster.stop_operator()  # Without a power cut, the operator would restore the claim at once.
+        record = {names.ANNOTATION_SHED_CLAIM: json.dumps({"uid": "shed", "call": "Manual"})}
+        patch = MergePatch({"metadata": {"annotations": record}})
+        cluster.client_for(MANAGER_USER).patch(Node, shed, pool.namespace, patch)
+        home.until_state(shed, keep_on="ON")
+        home.send(shed, "keep-on", "OFF", "will not be restored")
+        cluster.start_operator()
+        home.until_state(shed, keep_on="OFF")
+        assert (ShedRecord.read(pool.slot(shed)), cluster.commands(shed)) == (None, [])
+        assert "list or watch failed" not in bridge.log()
+
+
+@pytest.mark.requirement("SEC-904")
+@pytest.mark.usefixtures("webhook_down")
+def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
+    namespace, slot = pool.namespace, "bridge-target"
+    pool.create_slot(slot, slot)
+    foreign = pool.create_claim(slot, Call.INCREASE_SIZE)
+    create_schedule(pool, "bridge-schedule")
+
+    def claim(call="Manual", namespace=namespace, **metadata):
+        spec = {"slotRef": {"name": "bridge-other"}, "request": {"call": call, "group": "pool"}}
+        return token.create_json(NodeClaim, {"metadata": {"name": "bridge", **metadata}, "spec": spec}, namespace)
+
+    def patch(kind, name, **body):
+        token.patch(kind, name, namespace, MergePatch(body))
+
+    released = {"annotations": {names.ANNOTATION_END_REASON: "DeletedByHand"}}
+    denied_by_policy = [
+        lambda: token.delete(NodeClaim, foreign.name, namespace),
+        lambda: patch(NodeClaim, foreign.name, metadata=released),
+        lambda: claim("IncreaseSize"),
+        lambda: claim(finalizers=["example.com/forever"]),
+        lambda: patch(Group, "pool", spec={"maxSize": 1}),
+        lambda: patch(Group, "pool", metadata={"labels": {"a": "b"}}),
+        lambda: patch(ScheduledMachine, "bridge-schedule", spec={"schedule": {"enabled": False}}),
+        lambda: patch(ScheduledMachine, "bridge-schedule", metadata={"annotations": {ANNOTATION_OVERRIDE: "{}"}}),
+    ]
+    for attack in denied_by_policy:
+        with pytest.raises(ForbiddenError, match=POLICY_DENIAL):
+            attack()
+    denied_by_rbac = [
+        lambda: claim(namespace="default"),
+        lambda: token.list(NodeReclaim, "default"),
+        lambda: token.get(Secret, "bmc", namespace),
+        lambda: token.list(Secret, OPERATOR_NAMESPACE),
+        lambda: token.list(Pod),
+        lambda: token.list(Job, namespace),
+        lambda: patch(Node, slot, spec={"paused": True}),
+        lambda: token.delete(Group, "pool", namespace),
+    ]
+    for attack in denied_by_rbac:
+        with pytest.raises(ForbiddenError, match=f'User "{USER}" cannot'):
+            attack()
+    own = claim()
+    with pytest.raises(ForbiddenError):
+        patch(NodeClaim, own.name, metadata={"annotations": {names.ANNOTATION_FORCE_DRAIN: "true"}})
+    token.delete(NodeClaim, own.name, namespace)
+    pool.delete_claim(foreign)
+    pool.delete_slot(slot)

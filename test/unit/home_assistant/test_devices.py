@@ -1,0 +1,98 @@
+"""The state of the Home Assistant devices, and the flags of the command."""
+
+import json
+import re
+
+import pytest
+from harness.builders import Builders, timestamp_at
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.cli.__main__ import main
+from homelab_autoscaler.home_assistant.devices import Device, DeviceReader, Switch
+from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+
+def read(slot, *, at=0, reader=None, **objects):
+    snapshot = PoolSnapshot(groups=(Builders.group(),), slots=(slot,), at=Builders.at(at), **objects)
+    return (reader or DeviceReader(Settings(), list(Switch))).read(snapshot)["machine_lab_worker-01"]
+
+
+def test_ids_are_valid_in_discovery_topics_and_do_not_collide():
+    long = "x" * 251
+    places = [("a", "b.c"), ("a", "b-c"), ("a-b", "c"), ("a", "b.c.status"), ("a", f"{long}.a"), ("a", f"{long}-a")]
+    slots = [Builders.slot(metadata={"namespace": namespace, "name": name}) for namespace, name in places]
+    devices = [Device(target, {"status": None}, {}) for target in (*slots, Builders.slot("p"), Builders.group("p"))]
+    clusters = [Topics(name, "homeassistant") for name in ("home", "home-machine")]
+    messages = [device_messages(topics, device, None) for topics in clusters for device in devices]
+    assert len({topic for entry in messages for topic in entry}) == 2 * len(messages)
+    configs = {topic: json.loads(entry[topic]) for entry in messages for topic in entry if topic.endswith("/config")}
+    assert all(re.fullmatch(r"homeassistant/device/[\w-]+/[\w-]+/config", topic) for topic in configs)
+    assert len({config["components"]["status"]["unique_id"] for config in configs.values()}) == len(messages)
+    assert sum(map(clusters[0].describes_own_device, configs)) == len(devices)
+
+
+@pytest.mark.parametrize("call", list(Call))
+def test_keep_on_shows_only_a_manual_claim(call):
+    device = read(Builders.slot(), claims=(Builders.claim(phase="ready", call=call),))
+    assert device.switches == {Switch.KEEP_ON: call is Call.MANUAL}
+
+
+@pytest.mark.parametrize(
+    ("record", "is_on"),
+    [({"call": "Manual"}, True), ({"call": "Adopt"}, False), ({"call": "Manual", "expiresAt": timestamp_at(0)}, False)],
+)
+def test_keep_on_shows_a_shed_manual_claim_until_it_expires(record, is_on):
+    slot = Builders.slot(metadata={"annotations": {names.ANNOTATION_SHED_CLAIM: json.dumps({"uid": "u", **record})}})
+    assert read(slot).switches[Switch.KEEP_ON] is is_on
+
+
+def test_keep_on_shows_a_failed_claim_only_if_it_is_renewed():
+    failed = Builders.claim(phase="failed", call="Manual")
+    renewing = Builders.slot(metadata={"annotations": {names.ANNOTATION_MANUAL_REQUEST: failed.uid}})
+    positions = [read(slot, claims=(failed,)).switches[Switch.KEEP_ON] for slot in (renewing, Builders.slot())]
+    assert positions == [True, False]
+
+
+def test_energy_is_the_same_after_a_restart_and_decreases_only_with_a_new_slot():
+    def slot(joules, state="on", version="1", uid="first"):
+        interval = {"from": timestamp_at(0), "state": state, "watts": 100 if state == "on" else 0, "source": "declared"}
+        energy = {"since": timestamp_at(0), "open": interval, "totalJoules": joules}
+        metadata = {"uid": uid, "resourceVersion": version}
+        return Builders.slot(spec={"watts": {"idle": 100}}, status={"energy": energy}, metadata=metadata)
+
+    reader = DeviceReader(Settings(), ())
+    assert read(slot(3_600_000), at=3605, reader=reader).sensors["energy"] == 1.1
+    assert read(slot(3_600_000), at=3605).sensors["energy"] == 1.1
+    assert read(slot(3_700_000, "off", "2"), at=3605, reader=reader).sensors["energy"] == 1.1
+    assert read(slot(0, "off", "3", "second"), at=3605, reader=reader).sensors["energy"] == 0
+
+
+def test_reason_fits_the_limit_of_home_assistant():
+    condition = {"type": "NeedsHuman", "status": "True", "reason": "R", "message": "x" * 900}
+    slot = Builders.slot(status={"conditions": [{**condition, "lastTransitionTime": timestamp_at(0)}]})
+    assert len(read(slot).sensors["reason"]) == 255
+
+
+@pytest.mark.requirement("SEC-903")
+@pytest.mark.parametrize(
+    "flag",
+    [
+        "--broker=mqtt://user:s3cret@host",
+        "--broker=http://host",
+        "--broker=mqtt://host:99999",
+        "--cluster-name=a/#",
+        "--discovery-prefix=+",
+        "--freeze-duration=0s",
+        "--freeze-duration=169h",
+        "--freeze-duration=soon",
+        "--switch=power",
+    ],
+)
+def test_invalid_flag_is_named_and_a_password_is_not_repeated(flag, capsys):
+    assert main(["home-assistant", "--broker=mqtt://host", flag]) == 2
+    message = capsys.readouterr().err
+    assert flag.partition("=")[0] in message
+    assert "s3cret" not in message
