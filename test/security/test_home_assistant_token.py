@@ -78,6 +78,7 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
         home.until_state(shed, keep_on="OFF")
         assert (ShedRecord.read(pool.slot(shed)), cluster.commands(shed)) == (None, [])
         assert "list or watch failed" not in bridge.log()
+    pool.client.delete(ScheduledMachine, desk, pool.namespace)
 
 
 @pytest.mark.requirement("SEC-904")
@@ -128,3 +129,4 @@ def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
     token.delete(NodeClaim, own.name, namespace)
     pool.delete_claim(foreign)
     pool.delete_slot(slot)
+    pool.client.delete(ScheduledMachine, "bridge-schedule", namespace)

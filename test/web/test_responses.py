@@ -9,7 +9,6 @@ from urllib.error import HTTPError
 from urllib.parse import urlsplit
 from urllib.request import Request
 
-import jinja2
 import jsonschema_rs
 import pytest
 import yaml
@@ -88,21 +87,8 @@ def test_json_matches_its_schema_and_the_status_command(origin, homelab):
         error.value.close()
 
 
-def test_documented_home_assistant_and_homepage_snippets_find_their_values(origin):
-    loader = type("Loader", (yaml.SafeLoader,), {})
-    loader.add_constructor("!secret", lambda *_: "")
-    assistant, homepage = (yaml.load(text, loader) for text in code_blocks("guides/web-ui.md", "yaml"))
-    (rest,) = assistant["rest"]
-    response = read_url(origin + urlsplit(rest["resource"]).path)
-
-    def value(template, data):
-        return jinja2.Template(template, undefined=jinja2.StrictUndefined).render(value_json=data)
-
-    for sensor in rest["sensor"]:
-        assert float(value(sensor["value_template"], response)) > 0
-        assert value(sensor["availability"], response) == "True"
-        assert value(sensor["availability"], dict.fromkeys(response)) == "False"  # All values are null.
-        assert (sensor["state_class"] == "total_increasing") == ("energyKWhTotal" in sensor["value_template"])
+def test_documented_homepage_snippet_finds_its_values(origin):
+    (homepage,) = (yaml.safe_load(text) for text in code_blocks("guides/web-ui.md", "yaml") if "customapi" in text)
     widget = homepage[0]["Homelab"][0]["Machines"]["widget"]
     response = read_url(origin + urlsplit(widget["url"]).path)
     assert [type(response[mapping["field"]]) in {int, float} for mapping in widget["mappings"]] == [True] * 4

@@ -82,9 +82,10 @@ spec:
     message: the ServiceAccount homelab-autoscaler-home-assistant can change only the expiry and the end reason
       of a claim that is manual
     reason: Forbidden
-  - expression: request.operation != 'CREATE' || request.resource.resource != 'nodereclaims' || (variables.new.spec.source
-      == 'Manual' && variables.new.spec.all(key, key in ['slotRef', 'reason', 'source']) && variables.new.metadata.all(key,
-      key in ['name', 'namespace', 'uid', 'creationTimestamp', 'generation', 'managedFields']))
+  - expression: 'request.operation != ''CREATE'' || request.resource.resource != ''nodereclaims'' || (variables.new.spec.source
+      == ''Manual'' && (has(variables.new.spec.nodeUid) ? variables.new.spec.nodeUid : '''') == '''' && variables.new.spec.all(key,
+      key in [''slotRef'', ''nodeUid'', ''reason'', ''source'']) && variables.new.metadata.all(key, key in [''name'',
+      ''namespace'', ''uid'', ''creationTimestamp'', ''generation'', ''managedFields'']))'
     message: the ServiceAccount homelab-autoscaler-home-assistant can set only the slot and the reason of a reclaim
     reason: Forbidden
   - expression: request.operation != 'UPDATE' || request.resource.resource != 'groups' || (dyn(object.metadata).all(key,

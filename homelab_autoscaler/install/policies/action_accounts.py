@@ -130,8 +130,10 @@ def _releases_or_extends() -> str:
 
 
 def _is_manual_reclaim() -> str:
+    node_uid = or_default(f"{_NEW_SPEC}.nodeUid", "''")  # The client sends an empty one.
     return (
-        f"{_NEW_SPEC}.source == '{ReclaimSource.MANUAL}' && {_has_only(_NEW_SPEC, ['slotRef', 'reason', 'source'])} && "
+        f"{_NEW_SPEC}.source == '{ReclaimSource.MANUAL}' && {node_uid} == '' && "
+        f"{_has_only(_NEW_SPEC, ['slotRef', 'nodeUid', 'reason', 'source'])} && "
         f"{_has_only('variables.new.metadata', _NEW_METADATA)}"
     )
 
