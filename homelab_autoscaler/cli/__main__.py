@@ -9,7 +9,7 @@ from homelab_autoscaler.cli.program import COMPLETE_VARIABLE, as_invoked, progra
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run the command line and return the exit code (see `ExitCode`).
+    """Run the command line and return the exit code (see `CommandExitCode`).
 
     Args:
         arguments: The arguments without the program name. Defaults to those of the process.
@@ -39,7 +39,7 @@ def _run_typer_app(arguments: list[str] | None) -> int:
     from homelab_autoscaler.cli.app import app  # noqa: PLC0415 - the fast paths above must not import Typer
     from homelab_autoscaler.cli.errors import (  # noqa: PLC0415 - keeps startup fast
         CommandError,
-        ExitCode,
+        CommandExitCode,
     )
 
     try:
@@ -47,17 +47,17 @@ def _run_typer_app(arguments: list[str] | None) -> int:
     except SystemExit as exit_request:
         if isinstance(exit_request.code, int):
             return exit_request.code
-        return ExitCode.OK if exit_request.code is None else ExitCode.FAILED
+        return CommandExitCode.OK if exit_request.code is None else CommandExitCode.FAILED
     except (ActionError, CommandError) as error:
         print(f"Error: {as_invoked(str(error))}", file=sys.stderr)  # noqa: T201 - CLI output
-        action_code = ExitCode.USAGE if isinstance(error, InvalidInputError) else ExitCode.FAILED
+        action_code = CommandExitCode.USAGE if isinstance(error, InvalidInputError) else CommandExitCode.FAILED
         return error.code if isinstance(error, CommandError) else action_code
     except KeyboardInterrupt:
-        return ExitCode.INTERRUPTED
+        return CommandExitCode.INTERRUPTED
     except BrokenPipeError:  # The reader of the output has exited, for example a pager.
         sys.stderr.close()  # Otherwise Python prints the error again when it flushes stdout at exit.
-        return ExitCode.OK
-    return ExitCode.OK
+        return CommandExitCode.OK
+    return CommandExitCode.OK
 
 
 if __name__ == "__main__":

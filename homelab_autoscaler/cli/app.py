@@ -14,7 +14,7 @@ import typer
 import tzdata
 
 from homelab_autoscaler import package_version
-from homelab_autoscaler.cli.help import Command, Group, did_you_mean
+from homelab_autoscaler.cli.help import Command, CommandGroup, did_you_mean
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -90,7 +90,7 @@ _SUGGESTIONS: Final = {
 """The command to suggest for a word that has the same meaning but a different spelling."""
 
 
-class RootGroup(Group):
+class RootGroup(CommandGroup):
     """The top-level command group. It imports a command's module on first use."""
 
     def list_commands(self, ctx: Any) -> list[str]:
@@ -135,14 +135,14 @@ class RootGroup(Group):
         """Complete the name of a command without importing any of them."""
         del ctx
         placeholders = [Command(name, short_help=summary) for name, _, summary in self.summaries()]
-        overview = Group(commands=placeholders, params=self.params)
+        overview = CommandGroup(commands=placeholders, params=self.params)
         return overview.shell_complete(typer.Context(overview), incomplete)
 
 
 class App(typer.Typer):
     """A Typer app with kubectl-style help. Use it for a command that has subcommands."""
 
-    def __init__(self, cls: type[Group] = Group, **options: Any) -> None:
+    def __init__(self, cls: type[CommandGroup] = CommandGroup, **options: Any) -> None:
         super().__init__(
             cls=cls,
             no_args_is_help=True,

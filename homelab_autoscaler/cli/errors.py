@@ -8,7 +8,7 @@ from enum import IntEnum
 from homelab_autoscaler.cli.program import as_invoked
 
 
-class ExitCode(IntEnum):
+class CommandExitCode(IntEnum):
     """The exit code of a command.
 
     Attributes:
@@ -31,7 +31,7 @@ class CommandError(Exception):
         code: The exit code of the process.
     """
 
-    def __init__(self, message: str, code: ExitCode = ExitCode.FAILED) -> None:
+    def __init__(self, message: str, code: CommandExitCode = CommandExitCode.FAILED) -> None:
         super().__init__(message)
         self.code = code
 
@@ -40,7 +40,7 @@ class UsageError(CommandError):
     """A flag, value or configuration is invalid, so retrying does not help."""
 
     def __init__(self, message: str) -> None:
-        super().__init__(message, ExitCode.USAGE)
+        super().__init__(message, CommandExitCode.USAGE)
 
 
 def warn(message: str) -> None:

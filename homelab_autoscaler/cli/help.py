@@ -50,14 +50,14 @@ def argument_name(argument: Any) -> str:
     return (name if argument.required else f"[{name}]") + ("..." if argument.nargs == -1 else "")
 
 
-def _write_help(command: Command | Group, ctx: Any, formatter: Any) -> None:
+def _write_help(command: Command | CommandGroup, ctx: Any, formatter: Any) -> None:
     description, examples = split_examples(command.help)
     formatter.write_text(as_invoked(description))
     if examples:
         formatter.write(f"\nExamples:\n{as_invoked(textwrap.indent(examples, '  '))}\n")
     formatter.write(f"\nUsage:\n  {' '.join([ctx.command_path, *command.collect_usage_pieces(ctx)])}\n")
     sections: dict[str, list[tuple[str, str]]] = {}
-    if isinstance(command, Group):
+    if isinstance(command, CommandGroup):
         for name, heading, summary in command.summaries():
             sections.setdefault(heading, []).append((name, summary))
     sections |= {"Arguments": [], "Flags": []}
@@ -74,7 +74,7 @@ def _write_help(command: Command | Group, ctx: Any, formatter: Any) -> None:
         if rows:
             with formatter.section(heading):
                 formatter.write_dl(rows, col_max=32)
-    if isinstance(command, Group):
+    if isinstance(command, CommandGroup):
         formatter.write(f'\nUse "{ctx.command_path} COMMAND --help" for more information about a command.\n')
 
 
@@ -97,7 +97,7 @@ class Command(TyperCommand):
         _write_help(self, ctx, formatter)
 
 
-class Group(TyperGroup):
+class CommandGroup(TyperGroup):
     """A command group with kubectl-style help. It accepts the cluster flags before the command's name."""
 
     def collect_usage_pieces(self, ctx: Any) -> list[str]:

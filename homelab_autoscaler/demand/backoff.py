@@ -36,7 +36,7 @@ _ALL_TEMPLATES: Final = "*"
 _KEY: Final = re.compile(r"[-a-z0-9]{1,63}/(\*|[0-9a-f]{1,16})")
 
 
-class Outcome(IntEnum):
+class WakeOutcome(IntEnum):
     """What became of the pods of one template after a machine was woken for them. The highest one seen is kept."""
 
     UNUSED = 0
@@ -88,7 +88,7 @@ class WakeRecord:
     """
 
     claim_uid: str = ""
-    outcomes: Mapping[str, Outcome] = field(default_factory=dict)
+    outcomes: Mapping[str, WakeOutcome] = field(default_factory=dict)
     backoffs: Mapping[str, WakeBackoff] = field(default_factory=dict)
 
     @classmethod
@@ -96,7 +96,7 @@ class WakeRecord:
         """Return the slot's record. A missing or invalid annotation gives an empty one."""
         try:
             body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_WAKE_BACKOFF])
-            outcomes = {key: Outcome[name] for key, name in body["outcomes"].items() if _KEY.fullmatch(key)}
+            outcomes = {key: WakeOutcome[name] for key, name in body["outcomes"].items() if _KEY.fullmatch(key)}
             backoffs = {
                 key: WakeBackoff(failures, until)
                 for key, entry in body["backoffs"].items()
@@ -143,15 +143,15 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
             record = _close(_adjust_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
     for claim in claims:
         if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
-            opened = WakeRecord(claim.uid, dict.fromkeys(templates_of(claim), Outcome.UNUSED), record.backoffs)
+            opened = WakeRecord(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.UNUSED), record.backoffs)
             record = _observe(opened, claim, view, settings, now)
     return record
 
 
 def _observe(record: WakeRecord, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime) -> WakeRecord:
-    seen: list[tuple[PodSummary, Outcome]] = []
+    seen: list[tuple[PodSummary, WakeOutcome]] = []
     if _is_idle_release(claim) or (claim.wants_machine and now >= (settled_at(claim, settings) or now)):
-        seen += [(pod, Outcome.UNSCHEDULABLE) for pod in view.pods_on("") if pod.state.unschedulable_since]
+        seen += [(pod, WakeOutcome.UNSCHEDULABLE) for pod in view.pods_on("") if pod.state.unschedulable_since]
     created_at = claim.metadata.creation_timestamp or now
     for pod in view.pods_on(claim.status.node_name):
         # The finished pods of earlier boots are still bound to the node.
@@ -164,12 +164,12 @@ def _observe(record: WakeRecord, claim: NodeClaim, view: ClusterView, settings: 
     return replace(record, outcomes=outcomes)
 
 
-def _outcome_of_bound(pod: PodSummary) -> Outcome:
+def _outcome_of_bound(pod: PodSummary) -> WakeOutcome:
     if pod.state.phase == "Succeeded":
-        return Outcome.SUCCEEDED
+        return WakeOutcome.SUCCEEDED
     if pod.state.phase == "Failed" or (pod.state.has_restarted and not pod.state.is_ready):
-        return Outcome.FAILED
-    return Outcome.RAN if pod.state.phase == "Running" else Outcome.UNUSED
+        return WakeOutcome.FAILED
+    return WakeOutcome.RAN if pod.state.phase == "Running" else WakeOutcome.UNUSED
 
 
 def _is_idle_release(claim: NodeClaim) -> bool:
@@ -183,11 +183,13 @@ def _adjust_outcomes(
     if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
         return record
     if not _is_idle_release(claim):  # For example, a reclaim or a power cut interrupted the pods.
-        ignored = {Outcome.UNUSED, Outcome.FAILED}
+        ignored = {WakeOutcome.UNUSED, WakeOutcome.FAILED}
         return replace(record, outcomes={key: entry for key, entry in record.outcomes.items() if entry not in ignored})
     if now - claim.status.ready_at > group.spec.wake_on_demand.idle_timeout + timedelta(seconds=settings.wake_backoff):
         # The machine was in use for so long that a failed pod does not cause frequent boots.
-        kept = {key: Outcome.RAN if entry is Outcome.FAILED else entry for key, entry in record.outcomes.items()}
+        kept = {
+            key: WakeOutcome.RAN if entry is WakeOutcome.FAILED else entry for key, entry in record.outcomes.items()
+        }
         return replace(record, outcomes=kept)
     return record
 
@@ -202,13 +204,13 @@ def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
         seconds = settings.wake_backoff * 2 ** min(failures - tolerated - 1, 32) if failures > tolerated else 0
         backoffs[key] = WakeBackoff(failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0))
 
-    useful = {key for key, outcome in record.outcomes.items() if outcome in {Outcome.RAN, Outcome.SUCCEEDED}}
+    useful = {key for key, outcome in record.outcomes.items() if outcome in {WakeOutcome.RAN, WakeOutcome.SUCCEEDED}}
     wasted = sorted(record.outcomes.keys() - useful)
     # Only a new template counts for its namespace, so that one broken workload does not block the others.
     for key in sorted({_namespace_key(key) for key in wasted if key not in backoffs}):
         count_failure(key, _TOLERATED_TEMPLATES)
     for key in wasted:
-        count_failure(key, tolerated=int(record.outcomes[key] is Outcome.UNUSED))
+        count_failure(key, tolerated=int(record.outcomes[key] is WakeOutcome.UNUSED))
     for key in (*useful, *map(_namespace_key, useful)):
         backoffs.pop(key, None)
     # A namespace's entry also limits its templates, so the entries of templates are dropped first.

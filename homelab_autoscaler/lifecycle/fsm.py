@@ -54,7 +54,7 @@ log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Transition:
+class TransitionSpec:
     """One row of `TRANSITIONS`. The field names are those of the `transitions` library."""
 
     trigger: Operation | EndEvent
@@ -80,7 +80,7 @@ READY, SHUTTINGDOWN = MachineState.READY, MachineState.SHUTTINGDOWN
 # fmt: off
 TRANSITIONS: Final = (
     # A superseded claim has already sent the power-on command, so the new claim takes over its startup.
-    Transition(
+    TransitionSpec(
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow, startup.can_take_over),
         before=(
@@ -92,7 +92,7 @@ TRANSITIONS: Final = (
         ),
     ),
     # A normal startup.
-    Transition(
+    TransitionSpec(
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow,),
         before=(
@@ -110,40 +110,40 @@ TRANSITIONS: Final = (
         ),
     ),
     # The Node has registered and passed the readiness gate.
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_COMPLETED, STARTINGUP, READY,
         conditions=(readiness.gate_passed,),
         before=(readiness.mark_claim_ready, readiness.unlock_and_report),
     ),
     # The claim was released while the Job ran, so the readiness gate was skipped. A shutdown follows.
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_COMPLETED, STARTINGUP, READY,
         conditions=(claim_released,),
         before=(startup_monitor.unlock,),
     ),
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_FAILED, STARTINGUP, SHUTDOWN,
         before=(startup_monitor.fail_claim, startup_monitor.unlock),
     ),
     # The Node did not pass the readiness gate in time.
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_TIMEOUT, STARTINGUP, SHUTDOWN,
         conditions=(readiness.gate_timed_out,),
         before=(readiness.remove_own_cordon, readiness.fail_claim, startup_monitor.unlock),
     ),
     # The Job itself timed out.
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_TIMEOUT, STARTINGUP, SHUTDOWN,
         before=(startup_monitor.fail_claim, startup_monitor.unlock),
     ),
     # Last resort for a startup that no timeout has ended. The callback also removes the lock.
-    Transition(
+    TransitionSpec(
         EndEvent.FORCE_CLEANUP, STARTINGUP, SHUTDOWN,
         before=(startup_monitor.fail_stuck_claim,),
     ),
 
     # An interrupted shutdown has left its Job suspended.
-    Transition(
+    TransitionSpec(
         Operation.SHUTDOWN_NODE, READY, SHUTTINGDOWN,
         conditions=(guards_allow, shutdown.has_suspended_job),
         before=(
@@ -154,7 +154,7 @@ TRANSITIONS: Final = (
         ),
     ),
     # A normal shutdown.
-    Transition(
+    TransitionSpec(
         Operation.SHUTDOWN_NODE, READY, SHUTTINGDOWN,
         conditions=(guards_allow,),
         before=(
@@ -170,20 +170,20 @@ TRANSITIONS: Final = (
             shutdown.unsuspend_job,
         ),
     ),
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_COMPLETED, SHUTTINGDOWN, SHUTDOWN,
         before=(shutdown_monitor.unlock_and_record_result,),
     ),
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_FAILED, SHUTTINGDOWN, READY,
         before=(shutdown_monitor.unlock_and_record_result, shutdown_monitor.report_failure),
     ),
-    Transition(
+    TransitionSpec(
         EndEvent.JOB_TIMEOUT, SHUTTINGDOWN, READY,
         before=(shutdown_monitor.unlock_and_record_result, shutdown_monitor.report_failure),
     ),
     # The Job was deleted or tampered with, so its result is unknown.
-    Transition(
+    TransitionSpec(
         EndEvent.FORCE_CLEANUP, SHUTTINGDOWN, SHUTDOWN,
         before=(shutdown_monitor.unlock_and_record_lost_job,),
     ),
@@ -191,7 +191,7 @@ TRANSITIONS: Final = (
 # fmt: on
 
 
-def build_machine(transitions: Iterable[Transition]) -> Machine:
+def build_machine(transitions: Iterable[TransitionSpec]) -> Machine:
     """Return the library's state machine. The state is in each `NodeFSM`, so all slots and threads can share it."""
     machine = Machine(model=None, states=MachineState, initial=None, auto_transitions=False)
     for row in transitions:

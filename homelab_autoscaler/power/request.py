@@ -58,7 +58,7 @@ _SSH_PORT: Final = 22
 _TALOS_PORT: Final = 50000
 
 
-class Action(StrEnum):
+class PowerAction(StrEnum):
     """What a power Job does with the machine."""
 
     ON = "on"
@@ -122,7 +122,7 @@ class PowerRequest:
         machine_ports: For a startup, the `machine_port` of each shutdown step.
     """
 
-    action: Action
+    action: PowerAction
     steps: tuple[DriverStep, ...]
     timeout: int
     debug: bool = False
@@ -148,6 +148,6 @@ class PowerRequest:
             steps = tuple(DriverStep(step["driver"], step["settings"], int(step["thenWait"])) for step in data["steps"])
             meters = tuple(map(str, data.get("verifiedMeters", ())))
             ports = tuple((str(host), int(port)) for host, port in data.get("machinePorts", ()))
-            return cls(Action(data["way"]), steps, int(data["timeout"]), data.get("debug") is True, meters, ports)
+            return cls(PowerAction(data["way"]), steps, int(data["timeout"]), data.get("debug") is True, meters, ports)
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
             raise ValueError(f"invalid power request: {error!r:.100} in {text[:200]!r}") from error

@@ -49,7 +49,7 @@ from homelab_autoscaler.power.request import (
     ENV_UNSUSPEND_TOKEN,
     INCOMPLETE_MARKER,
     MAX_MESSAGE_LENGTH,
-    Action,
+    PowerAction,
     PowerRequest,
 )
 from homelab_autoscaler.power.switching import PowerSwitcher
@@ -118,7 +118,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
         The exit code and a message for the user.
     """
     deadline = context.clock.monotonic() + request.timeout - _REPORT_MARGIN
-    run_steps = _probe if request.action is Action.QUERY else _change_power
+    run_steps = _probe if request.action is PowerAction.QUERY else _change_power
     own_ports = (port for step in request.steps if (port := step.machine_port))
     evidence = Evidence(context, request.verified_meters, {*request.machine_ports, *own_ports})
     try:
@@ -130,7 +130,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
             # An earlier step may have changed the power state, whatever the error of this step is.
             return ExitCode.UNCONFIRMED, str(error)
         return error.code, str(error)
-    context.was_already_on = request.action is Action.ON and not context.command_sent
+    context.was_already_on = request.action is PowerAction.ON and not context.command_sent
     return ExitCode.DONE, text
 
 
@@ -199,7 +199,7 @@ def _probe(request: PowerRequest, context: DriverContext, evidence: Evidence, de
     for step in request.steps:
         context.transcript.start_step(step.driver, step.settings)
         try:
-            messages.append(_run_step(Action.QUERY, step, context, evidence, deadline))
+            messages.append(_run_step(PowerAction.QUERY, step, context, evidence, deadline))
         except UnreachableError as error:
             unreachable = error
             context.probe_incomplete = True
@@ -214,7 +214,9 @@ def _probe(request: PowerRequest, context: DriverContext, evidence: Evidence, de
     return "; ".join(dict.fromkeys(messages))
 
 
-def _run_step(action: Action, step: DriverStep, context: DriverContext, evidence: Evidence, deadline: float) -> str:
+def _run_step(
+    action: PowerAction, step: DriverStep, context: DriverContext, evidence: Evidence, deadline: float
+) -> str:
     """Perform the action with the step's driver. Return a message for the user, prefixed with the driver's name."""
     with _open_driver(step, context) as (driver, policy):
         switcher_type = RelaySwitcher if is_relay(step.driver, step.settings) else PowerSwitcher
@@ -223,7 +225,7 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, evidence
         if context.clock.monotonic() + _METER_MARGIN < deadline:
             context.deadline = context.clock.monotonic() + _METER_TIMEOUT
             with suppress(Exception):  # A meter failure must not fail a successful operation.
-                watts = plausible_watts(driver.watts()) if action is Action.QUERY else None
+                watts = plausible_watts(driver.watts()) if action is PowerAction.QUERY else None
                 context.meter = MeterReading(watts, driver.watt_hours())
     return f"{step.driver}: {text}"
 
@@ -260,10 +262,10 @@ def _open_driver(step: DriverStep, context: DriverContext) -> Iterator[tuple[Dri
 
 
 def _perform_action(
-    action: Action, driver: Driver, switcher: PowerSwitcher, policy: ForceOffPolicy
+    action: PowerAction, driver: Driver, switcher: PowerSwitcher, policy: ForceOffPolicy
 ) -> tuple[DeviceState, str]:
     """Perform the action. Return the confirmed power state and a message for the user."""
-    if action is Action.QUERY:
+    if action is PowerAction.QUERY:
         state = switcher.read_state(policy)
         if state is DeviceState.NO_RESPONSE:
             raise UnreachableError(
@@ -271,7 +273,7 @@ def _perform_action(
                 "and the Helm value networkPolicy.jobEgress"
             )
         return state, driver.check(state)
-    text = switcher.power_on(policy) if action is Action.ON else switcher.power_off(policy)
+    text = switcher.power_on(policy) if action is PowerAction.ON else switcher.power_off(policy)
     if not switcher.confirmed:
         return DeviceState.UNKNOWN, text
     return DeviceState(action.value), text
@@ -325,7 +327,7 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
         request = PowerRequest.from_json(environment.get(ENV_REQUEST, ""))
     except ValueError as error:
         return report(ExitCode.SETTING, str(error))
-    if query_only and request.action is not Action.QUERY:
+    if query_only and request.action is not PowerAction.QUERY:
         return report(ExitCode.SETTING, "a probe cannot change the power state, so no command was sent")
     if request.debug and query_only:
         context.transcript.start(log)

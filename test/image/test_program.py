@@ -25,8 +25,8 @@ from homelab_autoscaler.power.request import (
     ENV_REQUEST,
     ENV_SECRETS,
     ENV_UNSUSPEND_TOKEN,
-    Action,
     DriverStep,
+    PowerAction,
     PowerRequest,
 )
 from kube_sandbox.net import free_port
@@ -133,7 +133,7 @@ def test_driver_sends_power_command(program, driver, tmp_path):
     with DEVICES[driver](tmp_path) as device:
         for key, value in device.secrets.items():
             secrets = program.write_file(f"{driver}/device/{key}", value).parent
-        action = Action.OFF if device.off_only else Action.ON
+        action = PowerAction.OFF if device.off_only else PowerAction.ON
         command = ["homelab-autoscaler"]
         if driver == "talos":  # The Talos port is not configurable.
             override_port = f"from homelab_autoscaler.power.drivers import talos; talos._PORT = {device.port}"
@@ -153,7 +153,9 @@ def test_wake_on_lan_sends_magic_packet(program):
         card.bind(("127.0.0.1", 0))
         card.settimeout(60)
         settings = {"mac": "52:54:00:12:34:56", "broadcast": "127.0.0.1", "port": card.getsockname()[1]}
-        done = program.run("homelab-autoscaler", "power", "run", **job_environment("wakeOnLan", settings, Action.ON))
+        done = program.run(
+            "homelab-autoscaler", "power", "run", **job_environment("wakeOnLan", settings, PowerAction.ON)
+        )
         assert done.returncode == 0, done
         assert card.recv(200).hex() == "ff" * 6 + "525400123456" * 16
 

@@ -32,7 +32,7 @@ from homelab_autoscaler.install.roles import (
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -82,7 +82,7 @@ def job(container=None, **pod):
     """Return the operator's own Job for an IPMI device, with other fields in its pod and its container."""
     power = {"ipmi": {"address": "192.0.2.1", "secretName": "rack-ipmi"}}
     slot = Builders.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
-    command = build_power_command(slot, Action.ON, "operator")
+    command = build_power_command(slot, PowerAction.ON, "operator")
     body = copy.deepcopy(build_job("stolen", names.JOB_TYPE_STARTUP, slot, None, command, JobOptions()))
     del body["metadata"]["namespace"], body["metadata"]["ownerReferences"]
     spec = body["spec"]["template"]["spec"]

@@ -11,7 +11,7 @@ from homelab_autoscaler.install.policies import wake_on_lan as policies
 from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces, pool_roles
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.requirement("SEC-610")]
 
@@ -29,7 +29,9 @@ def job(cluster):
     slot = Builders.slot(
         spec={"startupPodSpec": None, "power": {"startup": {"wakeOnLan": {"mac": "52:54:00:12:34:56"}}}}
     )
-    command = build_power_command(slot, Action.ON, deployment["spec"]["template"]["spec"]["containers"][0]["image"])
+    command = build_power_command(
+        slot, PowerAction.ON, deployment["spec"]["template"]["spec"]["containers"][0]["image"]
+    )
     body = build_job("wake", names.JOB_TYPE_STARTUP, slot, None, command, JobOptions())
     body["metadata"] = {"name": "wake"}
     body["spec"]["template"]["spec"]["schedulerName"] = "none"

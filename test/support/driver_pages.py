@@ -15,7 +15,7 @@ from doc_snippets import DOCS, code_blocks
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.command import build_access_check_command, build_power_command
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 PAGES = DOCS / "guides" / "power"
 _ADDRESS_FIELDS = {"address", "broker", "host", "port", "endpoints", "hostKey"}
@@ -117,7 +117,7 @@ class PageSlot:
             for settings in _driver_settings(slot["spec"]["power"], device.driver):
                 _use_device(settings, device, mounted)
         node = Node.from_json(slot)
-        is_probe = action is Action.QUERY
+        is_probe = action is PowerAction.QUERY
         command = build_access_check_command(node, "") if is_probe else build_power_command(node, action, "")
         return runner.run(command.request, devices, mounted | (secrets or {}))
 

@@ -19,7 +19,7 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
     parse_autoscaler_flag,
 )
-from homelab_autoscaler.cli.errors import CommandError, ExitCode
+from homelab_autoscaler.cli.errors import CommandError, CommandExitCode
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.program import as_invoked
@@ -130,14 +130,14 @@ def doctor(
                 state = replace(state, mac_probes=mac_probes)
     except CommandError as error:
         # Exit with code 2, because code 1 is reserved for problems that the checks found.
-        raise CommandError(str(error), ExitCode.USAGE) from error
+        raise CommandError(str(error), CommandExitCode.USAGE) from error
     findings = run_checks(state)
     if output:
         print_data([asdict(finding) for finding in findings], output)
     else:
         _print_findings(findings)
     if any(finding.status is CheckOutcome.FAIL for finding in findings):
-        raise typer.Exit(ExitCode.FAILED)
+        raise typer.Exit(CommandExitCode.FAILED)
 
 
 def run_checks(state: DoctorState) -> list[Finding]:

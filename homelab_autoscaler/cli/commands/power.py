@@ -21,7 +21,7 @@ from homelab_autoscaler.cli.connection import (
     NamespaceOption,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, ExitCode, UsageError
+from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, UsageError
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data, print_table
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
@@ -32,7 +32,7 @@ from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
 from homelab_autoscaler.power.replies import describe_error
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 _SIGNAL_EXIT_BASE: Final = 128
 """By shell convention, a process that a signal stops exits with this code plus the number of the signal."""
@@ -125,7 +125,7 @@ def status(
     if problems := dict.fromkeys(transcript.problem for transcript in transcripts if transcript.problem):
         raise CommandError("\n".join(problems))
     if any(result.outcome is ProbeOutcome.FAILED for _, result in results):
-        raise typer.Exit(ExitCode.FAILED)
+        raise typer.Exit(CommandExitCode.FAILED)
 
 
 def _print_rows(rows: list[dict[str, str]], *, show_namespace: bool) -> None:
@@ -140,7 +140,7 @@ def _last_known_power(slot: Node) -> ProbeResult:
     condition = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER), None)
     if condition is None:
         return ProbeResult(ProbeOutcome.SKIPPED, "No power device has reported a state.")
-    reported_power = {"True": Action.ON, "False": Action.OFF}.get(condition.status)
+    reported_power = {"True": PowerAction.ON, "False": PowerAction.OFF}.get(condition.status)
     return ProbeResult(ProbeOutcome.SKIPPED, condition.message, reported_power)
 
 

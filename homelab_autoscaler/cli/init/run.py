@@ -37,7 +37,7 @@ from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_
 from homelab_autoscaler.install.power_method import PowerMethod, suggested_methods
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
 
 if TYPE_CHECKING:
@@ -415,8 +415,8 @@ class Init:
 def _steps(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:
     """Yield the slot's drivers with their operations. A slot that uses scripts has none."""
     if slot.spec.power is not None:
-        yield from (("startup", step) for step in driver_steps(slot.spec.power, Action.ON))
-        yield from (("shutdown", step) for step in driver_steps(slot.spec.power, Action.OFF))
+        yield from (("startup", step) for step in driver_steps(slot.spec.power, PowerAction.ON))
+        yield from (("shutdown", step) for step in driver_steps(slot.spec.power, PowerAction.OFF))
 
 
 def _uses_ssh(slot: Node) -> bool:

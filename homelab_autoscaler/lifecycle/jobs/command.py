@@ -35,8 +35,8 @@ from homelab_autoscaler.power.request import (
     MESSAGE_PATH,
     PROBE_COMMAND,
     SECRETS_PATH,
-    Action,
     DriverStep,
+    PowerAction,
     PowerRequest,
 )
 from homelab_autoscaler.slot import annotation_values
@@ -79,7 +79,7 @@ class PowerCommand:
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
-def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
+def build_power_command(slot: Node, action: PowerAction, image: str) -> PowerCommand:
     """Return the command that powers the slot's machine on or off.
 
     Args:
@@ -88,12 +88,12 @@ def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
         image: The operator's image, which contains the power drivers.
     """
     spec = slot.spec
-    script = spec.startup_pod_spec if action is Action.ON else spec.shutdown_pod_spec
+    script = spec.startup_pod_spec if action is PowerAction.ON else spec.shutdown_pod_spec
     if script is not None or spec.power is None:
         # The empty pod is a placeholder for an invalid slot that has neither a script nor a driver.
         return PowerCommand(script or MinimalPodSpec(image=""))
     # This is None if one driver directly under `spec.power` handles both directions.
-    action_spec = spec.power.startup if action is Action.ON else spec.power.shutdown
+    action_spec = spec.power.startup if action is PowerAction.ON else spec.power.shutdown
     timeout = spec.power.timeout_for(action_spec)
     pod = MinimalPodSpec(
         image=image,
@@ -105,15 +105,15 @@ def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
     )
     steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
     request = _power_request(slot, action, steps, timeout)
-    if action is Action.ON:
-        ports = tuple(port for step in driver_steps(spec.power, Action.OFF) if (port := step.machine_port))
+    if action is PowerAction.ON:
+        ports = tuple(port for step in driver_steps(spec.power, PowerAction.OFF) if (port := step.machine_port))
         request = replace(request, machine_ports=ports)
     if isinstance(action_spec, PowerOn):
         return PowerCommand(pod, request, after=action_spec.after, lan=lan_of_steps(request.steps))
     return PowerCommand(pod, request, before=action_spec.before if action_spec else None)
 
 
-def _power_request(slot: Node, action: Action, steps: Sequence[DriverStep], timeout: int) -> PowerRequest:
+def _power_request(slot: Node, action: PowerAction, steps: Sequence[DriverStep], timeout: int) -> PowerRequest:
     verified = set(slot.status.meters.verified if slot.status.meters else ()) & {step.meter_id for step in steps}
     return PowerRequest(action, tuple(steps), timeout, verified_meters=tuple(sorted(verified)))
 
@@ -149,7 +149,7 @@ def _probe_steps(slot: Node) -> list[DriverStep]:
     """Return the slot's distinct steps. The one that reports the power state best is last, so its answer counts."""
     power = slot.spec.power
     steps: list[DriverStep] = []
-    for step in (*driver_steps(power, Action.ON), *driver_steps(power, Action.OFF)) if power else ():
+    for step in (*driver_steps(power, PowerAction.ON), *driver_steps(power, PowerAction.OFF)) if power else ():
         if (without_wait := replace(step, then_wait=0)) not in steps:
             steps.append(without_wait)
     return sorted(steps, key=_probe_preference)
@@ -167,7 +167,7 @@ def build_mac_lookup_command(slot: Node, image: str) -> PowerCommand | None:
     power = slot.spec.power
     if power is None or not uses_wake_on_lan(slot):
         return None
-    steps = [_with_last_address(driver_steps(power, Action.ON)[0], slot)]
+    steps = [_with_last_address(driver_steps(power, PowerAction.ON)[0], slot)]
     return replace(_probe_command(slot, steps, power.startup, image), lan=lan_of_steps(steps))
 
 
@@ -189,12 +189,12 @@ def _probe_command(slot: Node, steps: Sequence[DriverStep], action_spec: Placeme
         tolerations=action_spec.tolerations if action_spec else [],
         resources=_DRIVER_RESOURCES,
     )
-    return PowerCommand(pod, _power_request(slot, Action.QUERY, steps, PROBE_TIMEOUT_SECONDS))
+    return PowerCommand(pod, _power_request(slot, PowerAction.QUERY, steps, PROBE_TIMEOUT_SECONDS))
 
 
-def driver_steps(power: SlotPower, action: Action) -> tuple[DriverStep, ...]:
+def driver_steps(power: SlotPower, action: PowerAction) -> tuple[DriverStep, ...]:
     """Return the driver steps for this action, in execution order."""
-    action_spec: Placement | None = power.startup if action is Action.ON else power.shutdown
+    action_spec: Placement | None = power.startup if action is PowerAction.ON else power.shutdown
     if action_spec is None:  # One driver directly under `spec.power` handles both directions.
         return _configured_steps(power, TWO_WAY_DRIVERS)
     sequence = getattr(action_spec, "sequence", None)  # Only a shutdown can be a sequence.
@@ -202,7 +202,7 @@ def driver_steps(power: SlotPower, action: Action) -> tuple[DriverStep, ...]:
         return tuple(
             step for entry in sequence for step in _configured_steps(entry, SHUTDOWN_DRIVERS, entry.then_wait_seconds)
         )
-    return _configured_steps(action_spec, STARTUP_DRIVERS if action is Action.ON else SHUTDOWN_DRIVERS)
+    return _configured_steps(action_spec, STARTUP_DRIVERS if action is PowerAction.ON else SHUTDOWN_DRIVERS)
 
 
 def _configured_steps(spec: KubeModel, drivers: tuple[str, ...], then_wait: int = 0) -> tuple[DriverStep, ...]:
@@ -248,7 +248,7 @@ def configure_driver_container(
         {"name": volume, "mountPath": secret_paths[name], "readOnly": True} for name, volume in volume_by_secret.items()
     ]
     # A probe starts without its Secret, so that the driver can report the missing Secret at once.
-    optional = {"optional": True} if request.action is Action.QUERY else {}
+    optional = {"optional": True} if request.action is PowerAction.QUERY else {}
     return [
         {"name": volume, "secret": {"secretName": name, "defaultMode": _SECRET_FILE_MODE, **optional}}
         for name, volume in volume_by_secret.items()

@@ -28,7 +28,7 @@ from homelab_autoscaler.power.request import (
     MAX_MESSAGE_LENGTH,
     NOTHING_SENT_CODES,
     UNREACHABLE_CODE,
-    Action,
+    PowerAction,
 )
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
@@ -435,10 +435,10 @@ class DriverExit:
         return self.code in NOTHING_SENT_CODES
 
     @property
-    def reported_power(self) -> Action | None:
+    def reported_power(self) -> PowerAction | None:
         """The power state that the device reported (on or off), or None."""
         prefix, _, _ = self.message.partition(":")  # A driver starts its message with "on:" or "off:".
-        return Action(prefix) if self.code == 0 and prefix in {Action.ON, Action.OFF} else None
+        return PowerAction(prefix) if self.code == 0 and prefix in {PowerAction.ON, PowerAction.OFF} else None
 
     @property
     def was_already_on(self) -> bool:

@@ -32,7 +32,7 @@ from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ConflictError
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
-_POWER_ACTIONS: Final = {Operation.START_NODE: Action.ON, Operation.SHUTDOWN_NODE: Action.OFF}
+_POWER_ACTIONS: Final = {Operation.START_NODE: PowerAction.ON, Operation.SHUTDOWN_NODE: PowerAction.OFF}
 _LOCK_KINDS: Final = {Operation.START_NODE: LockKind.SCALE_UP, Operation.SHUTDOWN_NODE: LockKind.SCALE_DOWN}
 _DEFERRED_EVENT_REASONS: Final = {
     Operation.START_NODE: events.SCALE_UP_DEFERRED,

@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.jobs.command import meter_ids
 from homelab_autoscaler.lifecycle.power_status.meters import record_meter_verdict
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.power.meter import VERDICT_SUFFIX, MeterVerdict
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, Action, PowerRequest
+from homelab_autoscaler.power.request import INCOMPLETE_MARKER, PowerAction, PowerRequest
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -52,7 +52,7 @@ class DeviceAnswer(NamedTuple):
         outcome: Whether the answer shows that power control works.
     """
 
-    power: Action | None
+    power: PowerAction | None
     message: str
     outcome: ProbeOutcome
 
@@ -124,7 +124,7 @@ class PowerConditionTracker:
         if result.reported_power is None:
             reason = "NotQueried" if result.sent_nothing else "NotConfirmed"
         else:
-            status = result.reported_power is Action.ON
+            status = result.reported_power is PowerAction.ON
             reason = "DeviceReportsOn" if status else "DeviceReportsOff"
         with self._lock:
             self._conditions[snapshot.key] = new_condition(
@@ -135,7 +135,7 @@ class PowerConditionTracker:
     def _record_meters(self, snapshot: SlotSnapshot, job: Job, result: DriverExit) -> None:
         verdict = MeterVerdict.from_message(result.message)
         is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == names.JOB_TYPE_PROBE
-        if is_probe and result.reported_power is Action.OFF and meter_ids(snapshot.slot):
+        if is_probe and result.reported_power is PowerAction.OFF and meter_ids(snapshot.slot):
             verdict.unreliable |= snapshot.power is PowerState.ON  # A Job cannot see that the Node is Ready.
         record_meter_verdict(self._client, snapshot.slot, verdict, job_ended_at(job) or snapshot.now)
 

@@ -38,7 +38,7 @@ from homelab_autoscaler.lifecycle.jobs.command import (
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, MAX_MESSAGE_LENGTH, Action, PowerRequest
+from homelab_autoscaler.power.request import INCOMPLETE_MARKER, MAX_MESSAGE_LENGTH, PowerAction, PowerRequest
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot import annotation_values
 
@@ -100,7 +100,7 @@ class ProbeResult(NamedTuple):
 
     outcome: ProbeOutcome
     message: str
-    power: Action | None = None
+    power: PowerAction | None = None
     job_name: str = ""
 
 
@@ -146,11 +146,11 @@ class ProbeRecord:
         if self.outcome is None:
             return None
         label, _, text = self.answer.partition(": ")
-        power = Action(label) if label in {Action.ON, Action.OFF} else None
+        power = PowerAction(label) if label in {PowerAction.ON, PowerAction.OFF} else None
         if self.outcome not in {ProbeOutcome.PASSED, ProbeOutcome.INCOMPLETE}:
             return ProbeResult(self.outcome, self.answer, power)  # The label names the kind of failure.
         text = text.replace(INCOMPLETE_MARKER, "")
-        if self.contradictions and power is Action.OFF:
+        if self.contradictions and power is PowerAction.OFF:
             return ProbeResult(ProbeOutcome.FAILED, f"{text}. {_OFF_BUT_READY_MESSAGE}", power)
         return ProbeResult(self.outcome, text, power)
 
@@ -318,14 +318,14 @@ def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
     deps.client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
 
 
-def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> bool:
+def _contradicts_cluster(snapshot: SlotSnapshot, reported: PowerAction | None) -> bool:
     """Return whether the answer contradicts a Ready Node or a successful shutdown Job.
 
     "On" is accepted for a machine that may be asleep, because devices report sleep inconsistently.
     """
-    if reported is Action.OFF:
+    if reported is PowerAction.OFF:
         return snapshot.power is PowerState.ON
-    if reported is not Action.ON:
+    if reported is not PowerAction.ON:
         return False
     power = snapshot.slot.spec.power
     # A pool or slot that keeps the Node object while the machine is off may be putting the machine to sleep.

@@ -40,7 +40,7 @@ from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnState
@@ -334,5 +334,5 @@ def _write_record(ctx: TransitionContext, record: ShutdownRecord) -> None:
 def _job_manifest(ctx: TransitionContext, name: str) -> JsonObject:
     options = ctx.deps.job_options
     pool_nodes = ctx.deps.pool_node_names()
-    command = build_power_command(ctx.slot, Action.OFF, options.driver_image())
+    command = build_power_command(ctx.slot, PowerAction.OFF, options.driver_image())
     return build_job(name, names.JOB_TYPE_SHUTDOWN, ctx.slot, ctx.claim, command, options, pool_nodes)

@@ -20,7 +20,7 @@ from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import job_slot_name
@@ -149,7 +149,7 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
 def _renewal_at_confirmed_power_off(ctx: TransitionContext, job: Job) -> str:
     """Return the last renewal time of the kubelet's Lease if the power device reported that it is off, otherwise ""."""
     result = ctx.deps.pods.driver_exit(job) if power_on.detects_wake(ctx.snapshot) else None
-    if result is None or result.reported_power is not Action.OFF:
+    if result is None or result.reported_power is not PowerAction.OFF:
         return ""
     renewed_at = ctx.deps.heartbeats.last_renewal(ctx.snapshot.node_name)
     return renewed_at.isoformat() if renewed_at else ""

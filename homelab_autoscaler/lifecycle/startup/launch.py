@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle.startup import takeover
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.slot import pending_shutdown
 
@@ -141,7 +141,7 @@ def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the startup Job, or find the one that an earlier try created."""
     deps, claim = ctx.deps, ctx.require_claim()
     name = startup_job_name(claim.name, claim.uid)
-    command = build_power_command(ctx.slot, Action.ON, deps.job_options.driver_image())
+    command = build_power_command(ctx.slot, PowerAction.ON, deps.job_options.driver_image())
     body = build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, deps.job_options, deps.pool_node_names())
     try:
         ctx.job = deps.jobs.ensure(body, claim.uid)

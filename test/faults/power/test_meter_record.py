@@ -9,7 +9,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -72,5 +72,5 @@ def test_probe_withdraws_the_record_while_the_node_is_ready_and_can_restore_it(c
     cluster.run(20)
     assert cluster.slot().status.meters.verified == [], "the older startup Job does not restore the record"
     probe(cluster, "2", f"on: plug: the machine is on [meter verified {METER}] [meter 60.0 W]")
-    request = build_power_command(cluster.slot(), Action.ON, "image").request
+    request = build_power_command(cluster.slot(), PowerAction.ON, "image").request
     assert (request.verified_meters, request.machine_ports) == ((METER,), (("machine", 22),))

@@ -11,7 +11,7 @@ from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.drivers import driver_class
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 PAGES = sorted((DOCS / "guides" / "power").glob("*.md"))
 GENERAL_PAGES = {"index.md", "pod-networks.md", "power-failure.md", "shared-devices.md", "test.md"}
@@ -34,7 +34,7 @@ def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_p
     for slot in slots:
         created = api.create(collection_path(Node), slot, dryRun="All", fieldValidation="Strict")
         power = Node.from_json(created).spec.power
-        for action in Action if power else ():  # A slot with custom pods has no drivers.
+        for action in PowerAction if power else ():  # A slot with custom pods has no drivers.
             for step in driver_steps(power, action):
                 if step.driver in DRIVERS:
                     driver_class(step.driver).model.model_validate(step.settings)
@@ -53,7 +53,7 @@ def test_readme_example_is_accepted(api, collection_path):
     (slot,) = map(yaml.safe_load, code_blocks("../README.md", "yaml"))
     del slot["metadata"]["namespace"]
     created = api.create(collection_path(Node), slot, dryRun="All", fieldValidation="Strict")
-    steps = [step.driver for action in Action for step in driver_steps(Node.from_json(created).spec.power, action)]
+    steps = [step.driver for action in PowerAction for step in driver_steps(Node.from_json(created).spec.power, action)]
     assert {"wakeOnLan", "ssh"} <= set(steps)
 
 

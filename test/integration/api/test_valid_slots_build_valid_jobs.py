@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.command import PowerCommand, build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job, shutdown_job_name
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 JSON = {"content-type": "application/json"}
 JOBS = "/apis/batch/v1/namespaces/default/jobs"
@@ -213,7 +213,7 @@ def test_accepted_driver_config_builds_valid_job(api):
             return
         next(accepted_count)
         slot = Node.from_json(accepted)
-        for kind, action in (("startup", Action.ON), ("shutdown", Action.OFF)):
+        for kind, action in (("startup", PowerAction.ON), ("shutdown", PowerAction.OFF)):
             job = build_job(
                 shutdown_job_name(slot, 1), kind, slot, None, build_power_command(slot, action, "power"), OPTIONS
             )

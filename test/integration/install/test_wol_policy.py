@@ -27,7 +27,7 @@ from homelab_autoscaler.install.policies.wake_on_lan import (
 from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
-from homelab_autoscaler.power.request import ENV_REQUEST, SECRETS_PATH, Action
+from homelab_autoscaler.power.request import ENV_REQUEST, SECRETS_PATH, PowerAction
 from homelab_autoscaler.runtime.testing import eventually
 
 MANAGER_NAMESPACE, POOLS = "wake-system", "wake-pools"
@@ -59,13 +59,13 @@ def deployment(image=IMAGE, *flags):
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": MANAGER}, "spec": spec}
 
 
-def job(name="wake", action=Action.ON):
+def job(name="wake", action=PowerAction.ON):
     """Build the manager's Job for a slot that uses Wake-on-LAN with a SecureOn password."""
     wake = {"mac": "52:54:00:12:34:56", "secureOnSecretName": "rack-1"}
     power = {"startup": {"wakeOnLan": wake}, "shutdown": {"ssh": {"host": "10.0.0.31", "secretName": "root"}}}
     slot = Builders.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
-    kind = {Action.ON: "startup", Action.OFF: "shutdown", Action.QUERY: "probe"}[action]
-    if action is Action.QUERY:
+    kind = {PowerAction.ON: "startup", PowerAction.OFF: "shutdown", PowerAction.QUERY: "probe"}[action]
+    if action is PowerAction.QUERY:
         command = build_mac_lookup_command(slot, IMAGE)
     else:
         command = build_power_command(slot, action, IMAGE)
@@ -75,7 +75,7 @@ def job(name="wake", action=Action.ON):
     return body
 
 
-def pod(name="wake-x7k2p", action=Action.ON):
+def pod(name="wake-x7k2p", action=PowerAction.ON):
     """Build the pod that the Job controller would create for that Job."""
     template = copy.deepcopy(job(action=action)["spec"]["template"])
     owner = {"apiVersion": "batch/v1", "kind": "Job", "name": "wake", "uid": "u", "controller": True}
@@ -162,9 +162,9 @@ def is_denied_by(policy, response):
 def test_manager_jobs_and_their_pods_are_allowed(send):
     assert send(MANAGER_USER, "POST", f"{JOBS_PATH}?dryRun=All", job())[0] == 201
     assert create_pod(send, CONTROLLER, pod()) == (201, "")
-    assert create_pod(send, CONTROLLER, pod(action=Action.OFF)) == (201, "")
-    assert create_pod(send, CONTROLLER, pod(action=Action.QUERY)) == (201, "")
-    assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, PERSON, pod(action=Action.QUERY)))
+    assert create_pod(send, CONTROLLER, pod(action=PowerAction.OFF)) == (201, "")
+    assert create_pod(send, CONTROLLER, pod(action=PowerAction.QUERY)) == (201, "")
+    assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, PERSON, pod(action=PowerAction.QUERY)))
     assert create_pod(send, PERSON, PLAIN_POD) == (201, "")
 
 
@@ -275,7 +275,7 @@ def test_host_network_is_denied_for_modified_wake_pod(send, path, value, expecte
 
 @pytest.mark.requirement("SEC-611")
 def test_probe_pod_must_use_the_operator_image(send):
-    probe = with_field(pod(action=Action.QUERY), f"{CONTAINER}/image", "busybox")
+    probe = with_field(pod(action=PowerAction.QUERY), f"{CONTAINER}/image", "busybox")
     assert is_denied_by(WAKE_IMAGE_POLICY, create_pod(send, CONTROLLER, probe))
 
 
@@ -330,7 +330,7 @@ def test_driver_image_flag_is_allowed_like_manager_image(send, admin):
 def test_only_manager_can_create_wake_jobs_or_change_their_template(send, admin):
     for user in (PERSON, "system:serviceaccount:kube-system:cronjob-controller"):
         assert is_denied_by(WAKE_JOBS_POLICY, send(user, "POST", JOBS_PATH, job()))
-    assert send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job(action=Action.OFF))[0] == 201
+    assert send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job(action=PowerAction.OFF))[0] == 201
     assert send(MANAGER_USER, "POST", JOBS_PATH, job())[0] == 201
     merge = "application/merge-patch+json"
     power_request = {"spec": {"template": {"metadata": {"annotations": {names.ANNOTATION_POWER_REQUEST: "{}"}}}}}

@@ -9,7 +9,7 @@ from homelab_api.driver_catalog import is_relay
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import DriverContext, StoppedError
 from homelab_autoscaler.power.drivers import ssh, talos
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 
 TIMEOUT = 120
 
@@ -75,7 +75,7 @@ class JobRunner:
     def switch(self, device, action, secrets=None, **changes):
         """Run one action on a device and return the exit code. `changes` override the device's settings."""
         settings = {key: value for key, value in {**device.settings(), **changes}.items() if value is not None}
-        if action is Action.OFF and is_relay(device.driver, settings) and "idleBelowWatts" not in changes:
+        if action is PowerAction.OFF and is_relay(device.driver, settings) and "idleBelowWatts" not in changes:
             settings["cutRunning"] = True
         self.clock.settle = device.settle
         request = PowerRequest(action, (DriverStep(device.driver, settings),), TIMEOUT)

@@ -8,7 +8,7 @@ from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
 
@@ -29,7 +29,7 @@ def device(request, tmp_path, monkeypatch):
 
 @pytest.fixture
 def action(device):
-    return Action.OFF if device.off_only else Action.ON
+    return PowerAction.OFF if device.off_only else PowerAction.ON
 
 
 def test_driver_sends_one_command_and_confirms_the_result(runner, device, action):
@@ -37,14 +37,14 @@ def test_driver_sends_one_command_and_confirms_the_result(runner, device, action
     assert runner.switch(device, action) is ExitCode.DONE, runner.messages
     assert device.commands() == [action]
     if not device.runs_on_machine:
-        assert runner.switch(device, Action.QUERY) is ExitCode.DONE, runner.messages
+        assert runner.switch(device, PowerAction.QUERY) is ExitCode.DONE, runner.messages
         assert "the machine is off" not in runner.messages[-1]
     assert runner.switch(device, action) is (ExitCode.UNREACHABLE if device.runs_on_machine else ExitCode.DONE)
     assert device.commands() == [action]
     if not device.off_only:
-        assert runner.switch(device, Action.OFF) is ExitCode.DONE, runner.messages
-        assert runner.switch(device, Action.OFF) is ExitCode.DONE
-        assert runner.switch(device, Action.QUERY) is ExitCode.DONE
+        assert runner.switch(device, PowerAction.OFF) is ExitCode.DONE, runner.messages
+        assert runner.switch(device, PowerAction.OFF) is ExitCode.DONE
+        assert runner.switch(device, PowerAction.QUERY) is ExitCode.DONE
         assert "the machine is off" in runner.messages[-1]
         assert device.commands() == ["on", "off"]
 
@@ -52,7 +52,7 @@ def test_driver_sends_one_command_and_confirms_the_result(runner, device, action
 @pytest.mark.requirement("SEC-710")
 def test_transcript_of_a_probe_shows_the_settings_the_exchange_and_the_state(runner, device):
     transcript = runner.record_transcript()
-    assert runner.switch(device, Action.QUERY) is ExitCode.DONE, runner.messages
+    assert runner.switch(device, PowerAction.QUERY) is ExitCode.DONE, runner.messages
     text = transcript.getvalue()
     for entry in (f"* driver {device.driver} {{", "> ", "< ", f"* state: {'on' if device.off_only else 'off'}"):
         assert f"s {entry}" in text, text
@@ -92,7 +92,7 @@ def test_driver_quotes_nothing_from_a_device_that_echoes_its_credentials(runner,
             monkeypatch.setattr(talos, "_PORT", device.port)
         for device.place in kind.places:
             device.machine.on = device.off_only
-            for action in (Action.QUERY, Action.OFF if device.off_only else Action.ON):
+            for action in (PowerAction.QUERY, PowerAction.OFF if device.off_only else PowerAction.ON):
                 runner.switch(device, action)
                 assert leaked(runner.messages[-1] + transcript.getvalue()) == [], device.place
                 assert "of Secret" not in runner.messages[-1], "the credentials were never sent"

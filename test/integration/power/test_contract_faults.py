@@ -13,13 +13,13 @@ from devices.ssh import SshMachine
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
 
 FOREVER = 1000
 """More state reports than one Job asks for."""
-OPPOSITE = {Action.ON: "off", Action.OFF: "on"}
+OPPOSITE = {PowerAction.ON: "off", PowerAction.OFF: "on"}
 MALFORMED_VALUES = {"not UTF-8": "hunter2\udcff", "empty": "", "blank": " \t", "two lines": "hunter2\nhunter3"}
 tested_faults = set()
 
@@ -42,7 +42,7 @@ def device(request, tmp_path, monkeypatch):
 
 @pytest.fixture
 def actions(device):
-    return [Action.OFF] if device.off_only else [Action.ON, Action.OFF]
+    return [PowerAction.OFF] if device.off_only else [PowerAction.ON, PowerAction.OFF]
 
 
 @pytest.fixture
@@ -60,10 +60,10 @@ def test_every_fault_has_a_test_and_every_immunity_has_a_reason():
 @devices_with(Fault.TRANSITION)
 def test_job_waits_for_a_transition_to_end_before_it_decides(runner, device, actions):
     for action in actions:
-        device.machine.on = action is Action.OFF
+        device.machine.on = action is PowerAction.OFF
         device.machine.reports = [f"powering_{OPPOSITE[action]}"] * 8
         assert runner.switch(device, action) is ExitCode.DONE, runner.messages
-        assert device.machine.on is (action is Action.ON)
+        assert device.machine.on is (action is PowerAction.ON)
         device.machine.reports = [f"powering_{action}"] * 8
         assert runner.switch(device, action) is ExitCode.DONE, runner.messages
         assert device.machine.reports == []
@@ -72,7 +72,7 @@ def test_job_waits_for_a_transition_to_end_before_it_decides(runner, device, act
 
 @devices_with(Fault.TRANSITION)
 def test_transition_that_never_ends_is_not_a_success(runner, device, actions, few_polls):
-    for action in (Action.QUERY, *actions):
+    for action in (PowerAction.QUERY, *actions):
         for transition in ("powering_on", "powering_off"):
             device.machine.reports = [transition] * FOREVER
             assert runner.switch(device, action) is ExitCode.REJECTED, runner.messages
@@ -88,32 +88,32 @@ def test_one_outdated_answer_decides_nothing(runner, device, actions, few_polls)
         assert runner.switch(device, action) is ExitCode.DONE, runner.messages
     assert device.commands() == actions
     device.machine.reports = ["on"]
-    assert runner.switch(device, Action.QUERY) is ExitCode.DONE, runner.messages
+    assert runner.switch(device, PowerAction.QUERY) is ExitCode.DONE, runner.messages
     assert "the machine is off" in runner.messages[-1]
     device.machine.ignores_commands = True
     device.machine.reports_after_command = ["on"]
-    assert runner.switch(device, Action.ON) is ExitCode.UNCONFIRMED, runner.messages
+    assert runner.switch(device, PowerAction.ON) is ExitCode.UNCONFIRMED, runner.messages
 
 
 @devices_with(Fault.UNKNOWN_STATE)
 def test_unknown_state_is_read_again_and_confirms_nothing(runner, device, actions, few_polls):
     device.machine.reports, device.machine.reports_after_command = ["unknown"], ["unknown"]
-    assert runner.switch(device, Action.ON) is ExitCode.DONE, runner.messages
+    assert runner.switch(device, PowerAction.ON) is ExitCode.DONE, runner.messages
     device.machine.ignores_commands = True
     device.machine.reports, device.machine.reports_after_command = ["unknown"], ["unknown"]
-    assert runner.switch(device, Action.OFF) is ExitCode.UNCONFIRMED, runner.messages
+    assert runner.switch(device, PowerAction.OFF) is ExitCode.UNCONFIRMED, runner.messages
     assert device.commands() == ["on", "off"]
     device.machine.reports = ["unknown"] * FOREVER
-    assert runner.switch(device, Action.ON) is not ExitCode.DONE, runner.messages
+    assert runner.switch(device, PowerAction.ON) is not ExitCode.DONE, runner.messages
 
 
 @devices_with(Fault.WRONG_METER)
 @pytest.mark.parametrize("watts", [0.0, -1.0])
 def test_running_machine_keeps_its_power_if_the_meter_is_stuck_low(runner, device, monkeypatch, watts):
-    assert runner.switch(device, Action.ON) is ExitCode.DONE, runner.messages
+    assert runner.switch(device, PowerAction.ON) is ExitCode.DONE, runner.messages
     monkeypatch.setattr(type(device.machine), "watts", watts)
-    assert runner.switch(device, Action.OFF, idleBelowWatts=8) is not ExitCode.DONE, runner.messages
-    runner.switch(device, Action.ON, idleBelowWatts=8)
+    assert runner.switch(device, PowerAction.OFF, idleBelowWatts=8) is not ExitCode.DONE, runner.messages
+    runner.switch(device, PowerAction.ON, idleBelowWatts=8)
     assert device.commands() == ["on"], runner.messages
 
 
@@ -219,7 +219,7 @@ def test_each_http_request_is_repeated_after_its_retry_after(runner, device, act
 @devices_with()
 def test_malformed_secret_value_is_named_but_not_shown(runner, device, actions):
     for key, (problem, value) in itertools.product(device.secrets, MALFORMED_VALUES.items()):
-        code = runner.switch(device, Action.QUERY, {**device.secrets, key: value})
+        code = runner.switch(device, PowerAction.QUERY, {**device.secrets, key: value})
         if (device.driver, key, value.strip()) == ("plug", "username", ""):
             assert code is ExitCode.DONE, "a plug has a default user"
             continue
@@ -234,7 +234,7 @@ def test_secret_value_outside_latin_1_is_sent_or_named(runner, device, actions, 
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
     limit_requests(1)  # An SNMP agent does not answer a wrong community.
     for key in device.secrets:
-        code = runner.switch(device, Action.QUERY, {**device.secrets, key: "пароль-hunter2"})
+        code = runner.switch(device, PowerAction.QUERY, {**device.secrets, key: "пароль-hunter2"})
         assert code is not ExitCode.DONE
         assert key in runner.messages[-1] or (code is not ExitCode.SETTING and "Secret" in runner.messages[-1]), key
 
@@ -246,5 +246,5 @@ def test_encrypted_ssh_key_needs_its_passphrase(runner, tmp_path, passphrase, co
     with SshMachine(tmp_path) as device:
         key = asyncssh.import_private_key(device.secrets["ssh-privatekey"])
         encrypted = key.export_private_key("openssh", "hunter2", rounds=1, ignore_few_rounds=True).decode()
-        assert runner.switch(device, Action.QUERY, {"ssh-privatekey": encrypted, "passphrase": passphrase}) is code
+        assert runner.switch(device, PowerAction.QUERY, {"ssh-privatekey": encrypted, "passphrase": passphrase}) is code
     assert code is ExitCode.DONE or 'of Secret "device" is not a private key, or its passphrase' in runner.messages[-1]

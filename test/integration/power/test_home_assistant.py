@@ -10,7 +10,7 @@ from driver_pages import PageSlot
 from homelab_api.drivers import Plug
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import home_assistant
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 BUTTON = {"entity": "button.rack_1", "stateEntity": "binary_sensor.rack_1", "offEffect": "shutdown"}
 POWER = "sensor.rack_1_power"
@@ -50,7 +50,7 @@ def read_meter(runner, home):
 
 def test_documented_switch_boots_the_machine_and_turns_off_after_its_shutdown(runner, home, tmp_path):
     slot, names = PageSlot("home-assistant.md", "desk-4"), {"desk_4": "rack_1"}
-    assert slot.run(runner, Action.ON, home, replace=names) is ExitCode.DONE, runner.messages
+    assert slot.run(runner, PowerAction.ON, home, replace=names) is ExitCode.DONE, runner.messages
     with SshMachine(tmp_path) as host:
         relay_command = home.machine.command
         host_command = host.machine.command
@@ -65,28 +65,35 @@ def test_documented_switch_boots_the_machine_and_turns_off_after_its_shutdown(ru
             home._fixed.clear()
 
         host.machine.command, home.machine.command = shut_down, open_relay
-        assert slot.run(runner, Action.OFF, host, home, replace=names) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.OFF, host, home, replace=names) is ExitCode.DONE, runner.messages
         assert host.commands() == ["off"]
     assert home.commands() == ["on", "off"]
 
 
 def test_documented_button_is_pressed_only_if_the_state_must_change(runner, home):
     slot = PageSlot("home-assistant.md", "desk-5")
-    for action in (Action.OFF, Action.ON, Action.ON, Action.QUERY, Action.OFF, Action.OFF):
+    for action in (
+        PowerAction.OFF,
+        PowerAction.ON,
+        PowerAction.ON,
+        PowerAction.QUERY,
+        PowerAction.OFF,
+        PowerAction.OFF,
+    ):
         assert slot.run(runner, action, home, replace={"desk_5": "rack_1"}) is ExitCode.DONE, runner.messages
     assert home.commands() == ["on", "off"]
 
 
 def test_documented_scripts_run_once_and_say_that_the_result_is_unconfirmed(runner, home):
     slot = PageSlot("home-assistant.md", "desk-6")
-    for action in (Action.QUERY, Action.ON, Action.OFF):
+    for action in (PowerAction.QUERY, PowerAction.ON, PowerAction.OFF):
         assert slot.run(runner, action, home, replace={"desk_6": "rack_1"}) is ExitCode.DONE, runner.messages
     assert home.commands() == ["on", "off"]
     assert "set stateEntity" in runner.messages[-1]
 
 
 def test_momentary_switch_is_turned_on_for_both_commands(runner, home):
-    for action in (Action.ON, Action.OFF):
+    for action in (PowerAction.ON, PowerAction.OFF):
         settings = {**BUTTON, "entity": "switch.rack_1_pulse", "toggle": True}
         assert runner.switch(home, action, **settings) is ExitCode.DONE, runner.messages
     assert home.commands() == ["on", "off"]
@@ -99,37 +106,37 @@ def test_momentary_switch_is_turned_on_for_both_commands(runner, home):
 def test_button_is_not_pressed_unless_it_and_its_sensor_work(runner, home, entity, state):
     start_machine(home)
     home.set_state(entity, state)
-    assert runner.switch(home, Action.ON, **BUTTON) in {ExitCode.CONNECTION, ExitCode.REJECTED}, runner.messages
+    assert runner.switch(home, PowerAction.ON, **BUTTON) in {ExitCode.CONNECTION, ExitCode.REJECTED}, runner.messages
     assert home.commands() == []
 
 
 def test_button_without_effect_is_not_pressed_again(runner, home):
     home.machine.ignores_commands = True
-    assert runner.switch(home, Action.ON, **BUTTON) is ExitCode.UNCONFIRMED, runner.messages
+    assert runner.switch(home, PowerAction.ON, **BUTTON) is ExitCode.UNCONFIRMED, runner.messages
     assert home.commands() == ["on"]
 
 
 @pytest.mark.parametrize("field", ["entity", "stateEntity"])
 def test_missing_entity_is_named(runner, home, field):
-    assert runner.switch(home, Action.ON, **{**BUTTON, field: "button.rack_7"}) is ExitCode.SETTING
+    assert runner.switch(home, PowerAction.ON, **{**BUTTON, field: "button.rack_7"}) is ExitCode.SETTING
     assert f"no button.rack_7. Correct {field}" in runner.messages[-1]
 
 
 def test_wrong_token_is_reported(runner, home):
-    assert runner.switch(home, Action.ON, home.wrong_secrets) is ExitCode.CREDENTIALS, runner.messages
+    assert runner.switch(home, PowerAction.ON, home.wrong_secrets) is ExitCode.CREDENTIALS, runner.messages
 
 
 @pytest.mark.parametrize("state", ["unknown", "unavailable"])
 def test_power_sensor_without_a_value_does_not_block_power_on(runner, home, state):
     home.set_state(POWER, state)
-    assert runner.switch(home, Action.ON, idleBelowWatts=8) is ExitCode.DONE, runner.messages
+    assert runner.switch(home, PowerAction.ON, idleBelowWatts=8) is ExitCode.DONE, runner.messages
     assert home.commands() == ["on"]
 
 
 def test_assumed_state_is_not_taken_for_the_real_one(runner, home):
     """An optimistic switch shows its last command: https://github.com/home-assistant/core/issues/21386."""
     home.set_state("switch.rack_1", "on", assumed_state=True)
-    assert runner.switch(home, Action.ON) is ExitCode.DONE, runner.messages
+    assert runner.switch(home, PowerAction.ON) is ExitCode.DONE, runner.messages
     assert home.commands() == ["on"]
 
 
@@ -143,7 +150,7 @@ def test_power_is_converted_to_watts(home, read_meter, state, unit, watts):
 def test_sensor_of_another_quantity_keeps_the_power_on(runner, home, unit):
     start_machine(home)
     home.set_state(POWER, "0.3", unit_of_measurement=unit)
-    assert runner.switch(home, Action.OFF, idleBelowWatts=8) is not ExitCode.DONE
+    assert runner.switch(home, PowerAction.OFF, idleBelowWatts=8) is not ExitCode.DONE
     assert f"the unit of {POWER}" in runner.messages[-1]
     assert home.commands() == []
 
@@ -162,7 +169,7 @@ def test_repeated_value_is_a_new_report_for_an_administrator(home, read_meter, m
 
 
 @pytest.mark.parametrize("home", ["stand-in"], indirect=True)
-@pytest.mark.parametrize("action", [Action.ON, Action.OFF])
+@pytest.mark.parametrize("action", [PowerAction.ON, PowerAction.OFF])
 def test_old_report_keeps_the_power_on(runner, home, action):
     """See https://github.com/home-assistant/core/issues/66020."""
     start_machine(home)
@@ -178,5 +185,5 @@ def test_job_waits_while_home_assistant_starts(runner, home):
     home.is_starting = True
     ready_at = runner.clock.monotonic() + 45
     home.settle = lambda: setattr(home, "is_starting", runner.clock.monotonic() < ready_at)
-    assert runner.switch(home, Action.ON) is ExitCode.DONE, runner.messages
+    assert runner.switch(home, PowerAction.ON) is ExitCode.DONE, runner.messages
     assert home.commands() == ["on"]

@@ -24,7 +24,14 @@ from devices.talos import TalosMachine
 from homelab_autoscaler.power.driver import ConnectError, CredentialsError, ExitCode, PowerError, UnconfirmedError
 from homelab_autoscaler.power.drivers import driver_class, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
-from homelab_autoscaler.power.request import ENV_MESSAGE, ENV_REQUEST, ENV_SECRETS, Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import (
+    ENV_MESSAGE,
+    ENV_REQUEST,
+    ENV_SECRETS,
+    DriverStep,
+    PowerAction,
+    PowerRequest,
+)
 from homelab_autoscaler.power.transport import tls
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from homelab_autoscaler.runtime.testing import eventually
@@ -144,7 +151,7 @@ def test_ssh_output_is_neither_stored_nor_compressed(runner, tmp_path):
             process.exit(1)
 
     with Flooding(tmp_path) as host, allocating_less_than(12 * MIB):
-        assert runner.switch(host, Action.OFF) is ExitCode.REJECTED
+        assert runner.switch(host, PowerAction.OFF) is ExitCode.REJECTED
     assert "(sudo: a password is required)" in runner.messages[-1]
     assert host.compression == "none"
 
@@ -196,7 +203,7 @@ def test_shelly_answers_only_a_sha256_digest_challenge(open_driver, identity, ch
 
 def test_gen1_shelly_with_a_password_names_the_kind_to_use(runner, tmp_path):
     with ShellyGen1(tmp_path) as plug:
-        assert runner.switch(plug, Action.ON, kind="shelly") is ExitCode.CREDENTIALS
+        assert runner.switch(plug, PowerAction.ON, kind="shelly") is ExitCode.CREDENTIALS
     assert "set kind: shelly-gen1" in runner.messages[-1]
 
 
@@ -245,7 +252,7 @@ def test_impossible_power_draw_neither_removes_power_nor_is_reported(runner, tmp
     with Shelly(tmp_path) as plug:
         plug.machine.on = True
         monkeypatch.setattr(type(plug.machine), "watts", watts)
-        for action in (Action.OFF, Action.ON):
+        for action in (PowerAction.OFF, PowerAction.ON):
             assert runner.switch(plug, action, idleBelowWatts=8) is ExitCode.REJECTED
             assert "no plausible" in runner.messages[-1]
     assert plug.commands() == []
@@ -277,7 +284,7 @@ def run_job(runner, folder, script, step, *, debug=False):
     runner.context(CANARIES)
     environment = {
         **os.environ,
-        ENV_REQUEST: PowerRequest(Action.QUERY, (step,), 60, debug).to_json(),
+        ENV_REQUEST: PowerRequest(PowerAction.QUERY, (step,), 60, debug).to_json(),
         ENV_SECRETS: str(folder / "device"),
         ENV_MESSAGE: str(folder / "message"),
     }

@@ -15,7 +15,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers.http import HttpDriver
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 
 COMMANDS = {"powerOn": {"path": "/on"}, "powerOff": {"path": "/off"}, "offEffect": "shutdown"}
 STATUS = {"path": "/state", "onValues": ["on", "true", "1"], "offValues": ["off", "false", "0"]}
@@ -85,7 +85,7 @@ def test_meter_value_is_in_watts_and_a_missing_one_is_not_zero(runner, rule, res
     assert (draw and draw.watts) == watts
 
 
-@pytest.mark.parametrize("action", [Action.ON, Action.OFF])
+@pytest.mark.parametrize("action", [PowerAction.ON, PowerAction.OFF])
 def test_button_is_not_pressed_while_the_value_is_in_neither_list(runner, action):
     with Api({"": "standby"}, status=STATUS, toggle=True) as api:
         assert runner.switch(api, action) is ExitCode.REJECTED
@@ -94,13 +94,13 @@ def test_button_is_not_pressed_while_the_value_is_in_neither_list(runner, action
 
 def test_value_that_is_in_neither_list_does_not_confirm_a_shutdown(runner):
     with Api({"": "standby"}, status=STATUS) as api:
-        assert runner.switch(api, Action.OFF) is ExitCode.UNCONFIRMED
+        assert runner.switch(api, PowerAction.OFF) is ExitCode.UNCONFIRMED
     assert "(standby) is in neither onValues nor offValues" in runner.messages[-1]
 
 
 def test_probe_soon_asks_for_a_field_and_does_not_quote_the_whole_response(runner):
     with Api({"": {"id": "wifi", "value": "sunshine", "on": True}}, status=STATUS) as api:
-        assert runner.switch(api, Action.QUERY) is ExitCode.REJECTED
+        assert runner.switch(api, PowerAction.QUERY) is ExitCode.REJECTED
     assert "Set status.field or status.pattern. To see the device's answer" in runner.messages[-1]
     assert "sunshine" not in runner.messages[-1]
 
@@ -119,13 +119,13 @@ def test_probe_names_the_setting_to_correct(runner, tmp_path, mistake, fix):
         settings = button.settings() | mistake
         button.settings = lambda: settings
         button.secrets = button.secrets if mistake else button.wrong_secrets
-        assert runner.switch(button, Action.QUERY) is not ExitCode.DONE
+        assert runner.switch(button, PowerAction.QUERY) is not ExitCode.DONE
     assert fix in runner.messages[-1]
 
 
 def test_probe_reports_the_state_of_a_relay_without_a_meter(runner):
     with Api({"": "on"}, status=STATUS, offEffect="cutPower", cutRunning=True) as api:
-        assert runner.switch(api, Action.QUERY) is ExitCode.DONE
+        assert runner.switch(api, PowerAction.QUERY) is ExitCode.DONE
     assert "the relay is on" in runner.messages[-1]
 
 
@@ -142,7 +142,7 @@ def test_secret_value_arrives_unchanged_in_path_query_header_and_body(runner, co
     headers = {"X-Key": "Key $(secret.token)"} | ({"content-type": content_type} if content_type else {})
     request = {"method": "POST", "path": "/$(secret.token)/on?key=$(secret.token)", "headers": headers, "body": body}
     with Api({"": ""}, powerOn=request, auth="bearer") as api:
-        assert runner.switch(api, Action.ON, {"token": AWKWARD}) is ExitCode.DONE, runner.messages
+        assert runner.switch(api, PowerAction.ON, {"token": AWKWARD}) is ExitCode.DONE, runner.messages
     ((target, sent),) = api.requests
     url = urlsplit(target)
     assert [unquote(segment) for segment in url.path.split("/")] == ["", AWKWARD, "on"]
@@ -171,14 +171,16 @@ def test_secret_value_arrives_unchanged_in_path_query_header_and_body(runner, co
 )
 def test_probe_reports_a_mistake_in_any_request_and_sends_nothing(runner, settings, message):
     with Api({"": "on"}, **settings) as api:
-        assert runner.switch(api, Action.QUERY, {"password": PASSWORD, "lines": "Xq7z\r\nB: c"}) is ExitCode.SETTING
+        assert (
+            runner.switch(api, PowerAction.QUERY, {"password": PASSWORD, "lines": "Xq7z\r\nB: c"}) is ExitCode.SETTING
+        )
     assert message in runner.messages[-1]
     assert api.targets == []
 
 
 def test_without_status_a_probe_sends_nothing_and_a_command_is_sent_once(runner):
     with Api({"": "done"}) as api:
-        assert [runner.switch(api, action) for action in Action] == [ExitCode.DONE] * 3
+        assert [runner.switch(api, action) for action in PowerAction] == [ExitCode.DONE] * 3
     assert api.targets == ["/on", "/off"]
     assert "cannot confirm" in runner.messages[0]
 
@@ -186,7 +188,7 @@ def test_without_status_a_probe_sends_nothing_and_a_command_is_sent_once(runner)
 @pytest.mark.parametrize("response", [None, (504, ""), (302, "", ("Location", "/")), (307, "", ("Location", "/off"))])
 def test_get_that_changes_the_state_is_not_repeated_or_redirected_after_an_unclear_response(runner, response):
     with Api({"": response}) as api:
-        assert runner.switch(api, Action.ON) is ExitCode.UNCONFIRMED
+        assert runner.switch(api, PowerAction.ON) is ExitCode.UNCONFIRMED
     assert api.targets == ["/on"]
 
 
@@ -196,13 +198,13 @@ def test_credentials_do_not_follow_a_redirect_to_another_host(runner):
         Api({"": "on"}) as other,
         Api({"": (307, "", ("Location", other.address))}, auth="basic", status=STATUS) as api,
     ):
-        assert runner.switch(api, Action.QUERY) is ExitCode.REJECTED
+        assert runner.switch(api, PowerAction.QUERY) is ExitCode.REJECTED
     assert other.targets == []
 
 
 def test_digest_login_does_not_answer_a_basic_challenge(runner):
     with Api({"": (401, "", ("WWW-Authenticate", 'Basic realm="a"'))}, auth="digest") as api:
-        assert runner.switch(api, Action.ON) is ExitCode.CREDENTIALS
+        assert runner.switch(api, PowerAction.ON) is ExitCode.CREDENTIALS
     assert api.logins == [None]
 
 
@@ -211,18 +213,20 @@ def test_shutdown_that_fails_with_status_200_is_not_followed_by_the_relay(runner
     with Api({"": {"ok": False, "error": "Not permitted"}}, powerOff=shutdown) as api, EspHomePlug(tmp_path) as plug:
         plug.machine.on = True
         steps = (DriverStep("http", api.settings()), DriverStep("http", plug.settings() | {"cutRunning": True}))
-        assert runner.run(PowerRequest(Action.OFF, steps, 300), [], {"device": plug.secrets}) is ExitCode.UNCONFIRMED
+        assert (
+            runner.run(PowerRequest(PowerAction.OFF, steps, 300), [], {"device": plug.secrets}) is ExitCode.UNCONFIRMED
+        )
         assert "(Not permitted) does not match powerOff.expect" in runner.messages[-1]
         assert plug.machine.on
         api.pages = {"": {"ok": True}}
-        assert runner.run(PowerRequest(Action.OFF, steps, 300), [], {"device": plug.secrets}) is ExitCode.DONE
+        assert runner.run(PowerRequest(PowerAction.OFF, steps, 300), [], {"device": plug.secrets}) is ExitCode.DONE
         assert not plug.machine.on
 
 
 def test_power_is_not_removed_while_the_meter_shows_a_running_machine(runner, tmp_path):
     with EspHomePlug(tmp_path) as plug:
         plug.machine.on = True
-        assert runner.switch(plug, Action.OFF, idleBelowWatts=8) is ExitCode.REJECTED
+        assert runner.switch(plug, PowerAction.OFF, idleBelowWatts=8) is ExitCode.REJECTED
     assert plug.commands() == []
 
 
@@ -231,7 +235,7 @@ def test_button_is_pressed_once_although_the_response_is_lost_and_the_machine_is
         board.machine.on = board.machine.ignores_commands = True
         press = board.answer
         board.answer = lambda method, *request: (press(method, *request), (504, None))[method == "POST"]
-        assert runner.switch(board, Action.OFF) is ExitCode.UNCONFIRMED
+        assert runner.switch(board, PowerAction.OFF) is ExitCode.UNCONFIRMED
     assert board.commands() == ["off"]
 
 
@@ -261,9 +265,9 @@ def test_probe_prefers_http_to_a_plug_only_if_it_reports_the_machine_itself(http
 def test_relay_recipe_powers_on_and_removes_power_after_the_shutdown(runner, tmp_path, slot, kind):
     with kind(tmp_path) as relay, SshMachine(tmp_path) as host:
         relay.machine.load = host.machine
-        assert slot.run(runner, Action.ON, relay, host) is ExitCode.DONE, runner.messages
-        assert slot.run(runner, Action.QUERY, relay, host) is ExitCode.DONE, runner.messages
-        assert slot.run(runner, Action.OFF, relay, host) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.ON, relay, host) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.QUERY, relay, host) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.OFF, relay, host) is ExitCode.DONE, runner.messages
     assert (relay.commands(), host.commands()) == (["on", "off"], ["off"])
 
 
@@ -281,29 +285,29 @@ def test_esphome_recipe_presses_the_button_only_if_the_state_must_change(runner,
     assert settings["powerOn"]["path"] == f"/button/{firmware['button'][0]['name']}/press"
     assert settings["status"]["path"] == f"/binary_sensor/{firmware['binary_sensor'][0]['name']}"
     with EspHomeButton(tmp_path) as board:
-        for action in (Action.OFF, Action.ON, Action.ON, Action.QUERY, Action.OFF):
+        for action in (PowerAction.OFF, PowerAction.ON, PowerAction.ON, PowerAction.QUERY, PowerAction.OFF):
             assert slot.run(runner, action, board) is ExitCode.DONE, runner.messages
     assert board.commands() == ["on", "off"]
 
 
 def test_sleep_on_lan_recipe_suspends_the_machine(runner, tmp_path):
     with SleepOnLan(tmp_path) as machine:
-        assert PageSlot("http-recipes.md", "desk-8").run(runner, Action.OFF, machine) is ExitCode.DONE
+        assert PageSlot("http-recipes.md", "desk-8").run(runner, PowerAction.OFF, machine) is ExitCode.DONE
     assert machine.commands() == ["off"]
 
 
 def test_esphome_entity_name_is_encoded_and_an_outdated_object_id_is_reported(runner):
     """ESPHome changed its URLs from object IDs to names: https://github.com/esphome/esphome/pull/12627."""
     with Api({"/switch/B%C3%BCro%20PC": "ON"}) as api:
-        assert runner.switch(api, Action.QUERY, status=STATUS | {"path": "/switch/Büro PC"}) is ExitCode.DONE
-        assert runner.switch(api, Action.OFF, status=STATUS | {"path": "/switch/b__ro_pc"}) is ExitCode.REJECTED
+        assert runner.switch(api, PowerAction.QUERY, status=STATUS | {"path": "/switch/Büro PC"}) is ExitCode.DONE
+        assert runner.switch(api, PowerAction.OFF, status=STATUS | {"path": "/switch/b__ro_pc"}) is ExitCode.REJECTED
     assert f"status at {api.address} returned HTTP 404" in runner.messages[-1]
     assert "/off" not in api.targets
 
 
 def test_post_without_a_body_has_the_content_length_that_esphome_requires(runner):
     with Api({"": ""}, powerOn={"method": "POST", "path": "/on"}) as api:
-        assert runner.switch(api, Action.ON) is ExitCode.DONE
+        assert runner.switch(api, PowerAction.ON) is ExitCode.DONE
     assert [headers["Content-Length"] for _, headers in api.requests] == ["0"]
 
 
@@ -314,5 +318,5 @@ def test_turing_pi_node_that_is_wrongly_reported_as_off_is_still_shut_down(runne
     See https://github.com/turing-machines/BMC-Firmware/issues/226.
     """
     with TuringPi(tmp_path) as bmc, SshMachine(tmp_path) as host:
-        assert PageSlot("http-recipes.md", "turing-1").run(runner, Action.OFF, bmc, host) is ExitCode.DONE
+        assert PageSlot("http-recipes.md", "turing-1").run(runner, PowerAction.OFF, bmc, host) is ExitCode.DONE
     assert (bmc.commands(), host.commands()) == ([], ["off"])

@@ -13,7 +13,7 @@ from driver_pages import PageCommand, PageSlot, run_shell
 
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def test_documented_ipmitool_command_reads_the_power_state(bmc):
 
 @pytest.mark.partners
 def test_documented_slot_powers_the_machine_on_and_off(runner, bmc):
-    for action in (Action.ON, Action.QUERY, Action.OFF):
+    for action in (PowerAction.ON, PowerAction.QUERY, PowerAction.OFF):
         assert PageSlot("ipmi.md", "rack-2").run(runner, action, bmc) is ExitCode.DONE, runner.messages
     assert bmc.commands() == ["on", "off"]
 
@@ -52,7 +52,7 @@ def test_documented_ipmitool_pods_power_the_machine_on_and_off(bmc, tmp_path):
 def test_slow_command_is_sent_once(runner, bmc, tmp_path):
     script = tmp_path / "power.sh"
     script.write_text(script.read_text() + '[ "$1" = get ] || sleep 1.2\n')
-    assert runner.switch(bmc, Action.ON) is ExitCode.DONE, runner.messages
+    assert runner.switch(bmc, PowerAction.ON) is ExitCode.DONE, runner.messages
     assert bmc.commands() == ["on"]
 
 
@@ -74,5 +74,7 @@ def test_login_succeeds_while_the_bmc_responds_at_all(runner, tmp_path, seconds,
 
     runner.clock = run.JobClock()
     with ipmi_bmc([]) as port, serving(socketserver.ThreadingUDPServer, delay) as slow_port:
-        code = runner.switch(IpmiBmc(tmp_path), Action.QUERY, {"username": "a", "password": PASSWORD}, port=slow_port)
+        code = runner.switch(
+            IpmiBmc(tmp_path), PowerAction.QUERY, {"username": "a", "password": PASSWORD}, port=slow_port
+        )
     assert code is ExitCode.DONE, runner.messages

@@ -18,7 +18,7 @@ from driver_pages import PageCommand
 
 from homelab_autoscaler.cli.init.discovery import certificate_fingerprint
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from kube_sandbox.net import free_port
 
 pytestmark = pytest.mark.partners
@@ -84,7 +84,7 @@ def power_on(runner, nginx, certificates, tmp_path):
         with kind(tmp_path) as device:
             address = f"https://{host}:{nginx[server]}/{device.address.rpartition(':')[2]}"
             secrets = device.secrets | trusted.secret
-            code = runner.switch(device, Action.ON, secrets, address=address, **trusted.settings, **settings)
+            code = runner.switch(device, PowerAction.ON, secrets, address=address, **trusted.settings, **settings)
             assert device.machine.on is (code is ExitCode.DONE)
             return code
 
@@ -137,9 +137,9 @@ def test_server_without_secure_renegotiation_needs_the_opt_in(runner, certificat
     settings = {"address": f"https://127.0.0.1:{port}", **trusted.settings}
     bmc = Redfish(tmp_path)
     try:
-        assert runner.switch(pc, Action.QUERY, pc.secrets | trusted.secret, **settings) is ExitCode.CREDENTIALS
+        assert runner.switch(pc, PowerAction.QUERY, pc.secrets | trusted.secret, **settings) is ExitCode.CREDENTIALS
         assert_names_the_setting(runner.messages[-1])
-        runner.switch(bmc, Action.QUERY, bmc.secrets | trusted.secret, legacyTls=True, **settings)
+        runner.switch(bmc, PowerAction.QUERY, bmc.secrets | trusted.secret, legacyTls=True, **settings)
         assert "not a JSON object" in runner.messages[-1], "the driver should have received the server's HTML page"
     finally:
         server.stop()
@@ -155,7 +155,9 @@ def test_device_that_disconnects_during_the_handshake_is_retried(runner, tmp_pat
         connection.close()
 
     with serving(socketserver.TCPServer, disconnect) as port:
-        code = runner.switch(Redfish(tmp_path), Action.ON, address=f"https://127.0.0.1:{port}", insecureSkipVerify=True)
+        code = runner.switch(
+            Redfish(tmp_path), PowerAction.ON, address=f"https://127.0.0.1:{port}", insecureSkipVerify=True
+        )
     assert (code, len(attempts) > 2) == (ExitCode.CONNECTION, True)
     assert_names_the_setting(runner.messages[-1])
 

@@ -8,7 +8,7 @@ from devices.ssh import SshMachine
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.meter import MeterReading
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 
 
 def run_and_read_meter(runner, plug, action, timeout=300, **changes):
@@ -23,13 +23,13 @@ def run_and_read_meter(runner, plug, action, timeout=300, **changes):
 @pytest.mark.parametrize(("kind", "total"), [(ShellyGen1, 2.0), (Shelly, 1.5), (Tasmota, 3100), (HomeAssistant, 1250)])
 def test_every_job_reports_total_energy_and_a_query_also_reports_watts(runner, tmp_path, kind, total):
     with kind(tmp_path) as plug:
-        assert run_and_read_meter(runner, plug, Action.ON) == MeterReading(None, total)
-        assert run_and_read_meter(runner, plug, Action.QUERY) == MeterReading(60, total)
+        assert run_and_read_meter(runner, plug, PowerAction.ON) == MeterReading(None, total)
+        assert run_and_read_meter(runner, plug, PowerAction.QUERY) == MeterReading(60, total)
 
 
 def test_meter_failure_does_not_fail_the_job(runner, tmp_path):
     with HomeAssistant(tmp_path) as plug:
-        assert run_and_read_meter(runner, plug, Action.ON, energyEntity="sensor.nobody") == MeterReading()
+        assert run_and_read_meter(runner, plug, PowerAction.ON, energyEntity="sensor.nobody") == MeterReading()
 
 
 @pytest.mark.parametrize("nonsense", [float("nan"), float("inf"), -1.0, 1e11, 1e300])
@@ -43,11 +43,11 @@ def test_meter_is_not_read_when_less_than_45_seconds_remain(runner, tmp_path):
         waits = []
         runner.clock.monotonic, runner.clock.wait = lambda: sum(waits), waits.append
         assert (
-            run_and_read_meter(runner, plug, Action.QUERY, timeout=55)
-            == run_and_read_meter(runner, plug, Action.QUERY, timeout=56)
+            run_and_read_meter(runner, plug, PowerAction.QUERY, timeout=55)
+            == run_and_read_meter(runner, plug, PowerAction.QUERY, timeout=56)
             == MeterReading()
         )
-        assert run_and_read_meter(runner, plug, Action.QUERY, timeout=57) == MeterReading(0, 1.5)
+        assert run_and_read_meter(runner, plug, PowerAction.QUERY, timeout=57) == MeterReading(0, 1.5)
 
 
 def test_termination_message_is_cut_to_900_printable_characters_and_keeps_the_reading(runner):
@@ -66,7 +66,7 @@ def test_running_machine_keeps_its_power_when_the_meter_reports_no_finite_number
     with kind(tmp_path) as plug:
         plug.machine.on = True
         monkeypatch.setattr(type(plug.machine), "watts", watts)
-        assert runner.switch(plug, Action.OFF, idleBelowWatts=8) is not ExitCode.DONE
+        assert runner.switch(plug, PowerAction.OFF, idleBelowWatts=8) is not ExitCode.DONE
         assert plug.machine.on
 
 
@@ -84,7 +84,7 @@ def test_plug_stays_on_if_the_ssh_step_does_not_shut_the_machine_down(
         host.machine.ignores_commands = plug.machine.on = True
         monkeypatch.setattr(type(plug.machine), "watts", watts)
         steps = (DriverStep("ssh", host.settings() | ssh_settings), DriverStep("plug", plug.settings() | plug_settings))
-        request = PowerRequest(Action.OFF, steps, 150, verified_meters=(steps[1].meter_id,))
+        request = PowerRequest(PowerAction.OFF, steps, 150, verified_meters=(steps[1].meter_id,))
         code, text = run.execute_request(request, runner.context(host.secrets | plug.secrets))
     assert (plug.commands(), code is ExitCode.DONE) == ([], False), text
     assert ("password is required" if ssh_settings else "last saw the machine on") in text

@@ -15,7 +15,7 @@ from driver_pages import PAGES, PageCommand, PageSlot
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ConnectError, DeviceState, ExitCode, NoMeterError
 from homelab_autoscaler.power.drivers import mqtt
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.transport import mqtt_client
 
 pytestmark = pytest.mark.partners
@@ -64,32 +64,34 @@ def tuya(plug, monkeypatch):
 @pytest.mark.requirement("SEC-707")
 def test_broker_certificate_is_verified_against_the_ca(runner, plug):
     secure = {"broker": f"mqtts://127.0.0.1:{plug.secure_port}", "caSecretName": "device"}
-    assert runner.switch(plug, Action.ON, {**plug.secrets, "ca.crt": plug.stranger}, **secure) is ExitCode.CREDENTIALS
+    assert (
+        runner.switch(plug, PowerAction.ON, {**plug.secrets, "ca.crt": plug.stranger}, **secure) is ExitCode.CREDENTIALS
+    )
     gc.collect()  # Collect the leaked socket now, so that its warning does not fail a later test.
-    assert runner.switch(plug, Action.ON, {**plug.secrets, "ca.crt": plug.authority}, **secure) is ExitCode.DONE, (
+    assert runner.switch(plug, PowerAction.ON, {**plug.secrets, "ca.crt": plug.authority}, **secure) is ExitCode.DONE, (
         runner.messages
     )
 
 
 def test_retained_state_of_a_disconnected_plug_is_ignored(runner, plug, limit_requests, monkeypatch):
-    assert runner.switch(plug, Action.ON) is ExitCode.DONE, runner.messages
+    assert runner.switch(plug, PowerAction.ON) is ExitCode.DONE, runner.messages
     plug.unplug()
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
     limit_requests(3)
-    assert runner.switch(plug, Action.ON) is ExitCode.CONNECTION, runner.messages
+    assert runner.switch(plug, PowerAction.ON) is ExitCode.CONNECTION, runner.messages
     assert "the plug published nothing on" in runner.messages[-1]
 
 
 @pytest.mark.usefixtures("short_waits")
 def test_plug_without_a_query_topic_is_confirmed_by_its_state_message(runner, plug):
-    assert runner.switch(plug, Action.ON, queryTopic=None) is ExitCode.DONE, runner.messages
+    assert runner.switch(plug, PowerAction.ON, queryTopic=None) is ExitCode.DONE, runner.messages
     assert "powered on" in runner.messages[-1]
 
 
 @pytest.mark.usefixtures("short_waits")
 def test_offline_plug_gets_no_command(runner, plug):
     plug.unplug()
-    assert runner.switch(plug, Action.ON, queryTopic=None, **AVAILABILITY) is ExitCode.CONNECTION, runner.messages
+    assert runner.switch(plug, PowerAction.ON, queryTopic=None, **AVAILABILITY) is ExitCode.CONNECTION, runner.messages
     assert "the plug is offline" in runner.messages[-1]
     plug.plug_in()
     assert plug.commands() == []
@@ -172,7 +174,7 @@ def test_unchanged_power_is_a_new_report_with_filtered_cache(tuya, open_driver):
 def test_power_that_stays_cached_after_the_relay_opened_is_no_welded_contact(runner, tuya):
     """See https://github.com/Koenkk/zigbee2mqtt/issues/17627."""
     tuya.machine.on, tuya.cache["power"] = True, 60
-    assert runner.switch(tuya, Action.OFF) is ExitCode.DONE, runner.messages
+    assert runner.switch(tuya, PowerAction.OFF) is ExitCode.DONE, runner.messages
 
 
 @pytest.mark.parametrize("meter", [{"powerField": "StatusSNS.ENERGY.Watts"}, {}], ids=["missing", "array"])
@@ -186,13 +188,15 @@ def test_reply_without_a_single_power_value_is_no_meter(tasmota, open_driver, me
 def test_wrong_state_field_is_reported_before_any_command(runner, tasmota):
     """With SetOption26, POWER becomes POWER1: https://github.com/jneilliii/OctoPrint-TasmotaMQTT/issues/18."""
     tasmota.set_option_26 = True
-    assert runner.switch(tasmota, Action.ON) is ExitCode.SETTING, runner.messages
+    assert runner.switch(tasmota, PowerAction.ON) is ExitCode.SETTING, runner.messages
     assert "Check stateField" in runner.messages[-1]
     assert tasmota.commands() == []
 
 
 def test_query_that_would_switch_the_plug_is_not_sent(runner, tasmota):
-    assert runner.switch(tasmota, Action.QUERY, queryTopic="cmnd/desk-6/POWER", queryPayload="0") is ExitCode.SETTING
+    assert (
+        runner.switch(tasmota, PowerAction.QUERY, queryTopic="cmnd/desk-6/POWER", queryPayload="0") is ExitCode.SETTING
+    )
 
 
 @pytest.mark.parametrize(
@@ -203,7 +207,7 @@ def test_query_that_would_switch_the_plug_is_not_sent(runner, tasmota):
     ],
 )
 def test_query_that_reaches_no_plug_names_the_topic(runner, plug, topic, code, fix):
-    assert runner.switch(plug, Action.ON, queryTopic=topic) is code, runner.messages
+    assert runner.switch(plug, PowerAction.ON, queryTopic=topic) is code, runner.messages
     assert fix in runner.messages[-1]
 
 
@@ -231,9 +235,9 @@ def test_driver_reconnects_after_a_broker_restart(plug, open_driver):
 def test_documented_slot_powers_on_and_off(runner, tmp_path, slot, kind):
     with kind(tmp_path) as plug, SshMachine(tmp_path) as host:
         plug.machine.load = host.machine
-        assert slot.run(runner, Action.ON, plug) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.ON, plug) is ExitCode.DONE, runner.messages
         assert "draws 60 W" in runner.messages[-1]
-        assert slot.run(runner, Action.OFF, host, plug) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.OFF, host, plug) is ExitCode.DONE, runner.messages
         assert (host.commands(), plug.commands()) == (["off"], ["on", "off"])
 
 

@@ -11,7 +11,7 @@ from driver_pages import PageCommand, PageSlot
 
 from homelab_autoscaler.power.driver import ExitCode, NoMeterError
 from homelab_autoscaler.power.drivers.plug import PlugDriver
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 ON, OFF = {"ison": True}, {"ison": False}
 NO_METER = "no meter"
@@ -98,7 +98,7 @@ def test_only_a_meter_of_this_relay_gives_a_reading(runner, plug, state, watts, 
             assert (draw and draw.watts) == watts
 
 
-@pytest.mark.parametrize("action", [Action.ON, Action.OFF])
+@pytest.mark.parametrize("action", [PowerAction.ON, PowerAction.OFF])
 def test_shelly_1_without_a_meter_does_not_remove_power(runner, action):
     """It reports a valid draw of 0 W: https://github.com/evcc-io/evcc/pull/2533."""
     with gen1("SHSW-1", [ON], meters=[{"power": 0, "is_valid": True}]) as plug:
@@ -109,20 +109,20 @@ def test_shelly_1_without_a_meter_does_not_remove_power(runner, action):
 
 WEB_LOG_WARNING = {"WARNING": "Enable weblog 2 if response expected"}
 REFUSALS = {
-    "Gen1 timer": (gen1("SHSW-1", [OFF], auto_off=600.0), Action.ON, ExitCode.SETTING, "auto-off timer"),
-    "Gen2 timer": (gen2(auto_off=True, output=False), Action.ON, ExitCode.SETTING, "auto-off timer"),
-    "timer in a probe": (gen2(auto_off=True, output=True), Action.QUERY, ExitCode.SETTING, "auto-off timer"),
-    "PulseTime": (tasmota({"POWER": "OFF"}, pulse_time=700), Action.ON, ExitCode.SETTING, "PulseTime1"),
-    "PowerLock": (tasmota(TWO_RELAYS, "2", PowerLock="10"), Action.OFF, ExitCode.REJECTED, "PowerLock2 0"),
-    "always on": (tasmota({"POWER": "ON"}, PowerOnState=4), Action.OFF, ExitCode.REJECTED, "PowerOnState 3"),
-    "all relays": (tasmota(TWO_RELAYS, "0", Power=2), Action.OFF, ExitCode.SETTING, "has no relay 0"),
-    "Tasmota relay": (tasmota({"POWER": "ON"}, "2"), Action.OFF, ExitCode.SETTING, "has no relay 2"),
-    "Shelly relay": (gen1("SHSW-25", [ON, ON], "2"), Action.OFF, ExitCode.SETTING, "has 2 relays"),
-    "entity": (Plug("shelly", {}, "a"), Action.OFF, ExitCode.SETTING, "is not a relay number"),
-    "other vendor": (Plug("shelly", {"": "text"}), Action.OFF, ExitCode.SETTING, "not from Shelly"),
-    "no response": (Plug("tasmota", {"": None}), Action.OFF, ExitCode.CONNECTION, "cannot connect"),
-    "unknown command": (Plug("tasmota", {"": {"Command": "Unknown"}}), Action.OFF, ExitCode.REJECTED, "Status 0"),
-    "warning": (Plug("tasmota", {"": WEB_LOG_WARNING}), Action.OFF, ExitCode.REJECTED, "Run WebLog 2"),
+    "Gen1 timer": (gen1("SHSW-1", [OFF], auto_off=600.0), PowerAction.ON, ExitCode.SETTING, "auto-off timer"),
+    "Gen2 timer": (gen2(auto_off=True, output=False), PowerAction.ON, ExitCode.SETTING, "auto-off timer"),
+    "timer in a probe": (gen2(auto_off=True, output=True), PowerAction.QUERY, ExitCode.SETTING, "auto-off timer"),
+    "PulseTime": (tasmota({"POWER": "OFF"}, pulse_time=700), PowerAction.ON, ExitCode.SETTING, "PulseTime1"),
+    "PowerLock": (tasmota(TWO_RELAYS, "2", PowerLock="10"), PowerAction.OFF, ExitCode.REJECTED, "PowerLock2 0"),
+    "always on": (tasmota({"POWER": "ON"}, PowerOnState=4), PowerAction.OFF, ExitCode.REJECTED, "PowerOnState 3"),
+    "all relays": (tasmota(TWO_RELAYS, "0", Power=2), PowerAction.OFF, ExitCode.SETTING, "has no relay 0"),
+    "Tasmota relay": (tasmota({"POWER": "ON"}, "2"), PowerAction.OFF, ExitCode.SETTING, "has no relay 2"),
+    "Shelly relay": (gen1("SHSW-25", [ON, ON], "2"), PowerAction.OFF, ExitCode.SETTING, "has 2 relays"),
+    "entity": (Plug("shelly", {}, "a"), PowerAction.OFF, ExitCode.SETTING, "is not a relay number"),
+    "other vendor": (Plug("shelly", {"": "text"}), PowerAction.OFF, ExitCode.SETTING, "not from Shelly"),
+    "no response": (Plug("tasmota", {"": None}), PowerAction.OFF, ExitCode.CONNECTION, "cannot connect"),
+    "unknown command": (Plug("tasmota", {"": {"Command": "Unknown"}}), PowerAction.OFF, ExitCode.REJECTED, "Status 0"),
+    "warning": (Plug("tasmota", {"": WEB_LOG_WARNING}), PowerAction.OFF, ExitCode.REJECTED, "Run WebLog 2"),
 }
 
 
@@ -144,7 +144,7 @@ def test_problem_is_named_before_a_command_is_sent(runner, plug, action, code, m
 )
 def test_shelly_that_trips_is_turned_on_once_and_the_cause_is_named(runner, plug, fault):
     with plug:
-        assert runner.switch(plug, Action.ON) is ExitCode.UNCONFIRMED
+        assert runner.switch(plug, PowerAction.ON) is ExitCode.UNCONFIRMED
     assert f"the plug turned itself off ({fault})" in runner.messages[-1]
     assert len(plug.commands()) == 1
 
@@ -158,7 +158,7 @@ def test_tasmota_command_that_returns_only_a_warning_is_read_back(runner, tmp_pa
             return (200, WEB_LOG_WARNING) if query["cmnd"].startswith("Power") else response
 
     with Quiet(tmp_path) as plug:
-        assert runner.switch(plug, Action.ON) is ExitCode.DONE, runner.messages
+        assert runner.switch(plug, PowerAction.ON) is ExitCode.DONE, runner.messages
     assert plug.commands() == ["on"]
 
 
@@ -190,7 +190,7 @@ def test_shelly_nonce_is_reused_until_it_is_evicted(runner, tmp_path, evicts):
     """
     with ShellyFirmware2(tmp_path) as plug:
         plug.evict_at_command = evicts
-        assert runner.switch(plug, Action.ON) is ExitCode.DONE, runner.messages
+        assert runner.switch(plug, PowerAction.ON) is ExitCode.DONE, runner.messages
     assert plug.commands() == ["on"]
 
 
@@ -200,7 +200,7 @@ def test_documented_slot_powers_on_and_removes_power_after_the_shutdown(runner, 
     with Shelly(tmp_path) as plug, SshMachine(tmp_path) as host:
         plug.challenge = lambda *_: None  # The example has no password.
         plug.machine.load = host.machine
-        for action in (Action.ON, Action.QUERY, Action.OFF):
+        for action in (PowerAction.ON, PowerAction.QUERY, PowerAction.OFF):
             assert slot.run(runner, action, plug, host) is ExitCode.DONE, runner.messages
     assert (plug.commands(), host.commands()) == (["on", "off"], ["off"])
 

@@ -14,12 +14,12 @@ from homelab_autoscaler.install.machine_setup import ssh_commands
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import DriverContext, ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import INCOMPLETE_MARKER, DriverStep, PowerAction, PowerRequest
 
 
 def probe(context, *steps):
     """Return the exit code and the termination message."""
-    code, text = run.execute_request(PowerRequest(Action.QUERY, steps, 120), context)
+    code, text = run.execute_request(PowerRequest(PowerAction.QUERY, steps, 120), context)
     return code, run.termination_message(code, text, context)
 
 
@@ -93,14 +93,14 @@ def test_key_from_init_can_only_power_off(runner, tmp_path, user):
         (line,) = shlex.split(re.search(r"(?m)^key=(.*)", setup)[1])
         (tmp_path / "allowed").write_text(f"{line}\n")
         for command in ("touch /mnt/shell", "ssh other-host systemctl poweroff"):
-            assert runner.switch(host, Action.OFF, user=user, command=command) is ExitCode.REJECTED
+            assert runner.switch(host, PowerAction.OFF, user=user, command=command) is ExitCode.REJECTED
             assert "This key can only power off)" in runner.messages[-1]
         assert host.commands() == []
         command = "touch /mnt/shell; set -- systemctl poweroff"
         (tmp_path / "ignores_commands").touch()
-        runner.switch(host, Action.ON, user=user, command=command, otherHost=True)
+        runner.switch(host, PowerAction.ON, user=user, command=command, otherHost=True)
         assert not (tmp_path / "shell").exists()
-        runner.switch(host, Action.OFF, user=user)
+        runner.switch(host, PowerAction.OFF, user=user)
         assert host.commands() == ["off", "off"], runner.messages
 
 
@@ -121,8 +121,10 @@ def test_key_from_init_runs_only_the_commands_of_the_slots(runner, tmp_path):
         (tmp_path / "allowed").write_text((home / ".ssh/authorized_keys").read_text())
 
         for command in (start, stop):
-            assert runner.switch(host, Action.ON, command=command, otherHost=True) is ExitCode.DONE, runner.messages
+            assert runner.switch(host, PowerAction.ON, command=command, otherHost=True) is ExitCode.DONE, (
+                runner.messages
+            )
         for command in ("echo other >>/mnt/ran", f"{start}; true", f"{start}\ntrue", ""):
-            assert runner.switch(host, Action.OFF, command=command) is ExitCode.REJECTED
+            assert runner.switch(host, PowerAction.OFF, command=command) is ExitCode.REJECTED
 
         assert ((tmp_path / "ran").read_text(), host.commands()) == ("it's 2\na\nb\n", [])

@@ -20,8 +20,8 @@ from homelab_autoscaler.power.request import (
     ENV_REQUEST,
     ENV_SECRETS,
     ENV_UNSUSPEND_TOKEN,
-    Action,
     DriverStep,
+    PowerAction,
     PowerRequest,
 )
 
@@ -39,7 +39,7 @@ def bmc(tmp_path):
 
 
 def environment(bmc, **overrides):
-    request = PowerRequest(Action.ON, (DriverStep(bmc.driver, bmc.settings()),), 60)
+    request = PowerRequest(PowerAction.ON, (DriverStep(bmc.driver, bmc.settings()),), 60)
     message = bmc.folder / "message"
     job = {ENV_REQUEST: request.to_json(), ENV_SECRETS: str(bmc.folder / "device"), ENV_MESSAGE: str(message)}
     return {**os.environ, **job, **overrides}, message
@@ -108,7 +108,9 @@ def test_job_that_is_terminated_while_it_waits_for_an_answer_reports_its_result(
 def test_transcript_is_in_the_log_while_the_device_hangs_and_survives_a_signal(bmc, number):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         step = DriverStep("redfish", bmc.settings() | {"address": f"http://127.0.0.1:{listener.getsockname()[1]}"})
-        variables, _ = environment(bmc, **{ENV_REQUEST: PowerRequest(Action.QUERY, (step,), 60, debug=True).to_json()})
+        variables, _ = environment(
+            bmc, **{ENV_REQUEST: PowerRequest(PowerAction.QUERY, (step,), 60, debug=True).to_json()}
+        )
         with subprocess.Popen([COMMAND[0], "power", "probe"], env=variables, stdout=subprocess.PIPE, text=True) as job:
             listener.settimeout(60)
             with listener.accept()[0]:
@@ -139,20 +141,26 @@ def main(bmc, capsys):
 @pytest.mark.parametrize(
     ("action", "settings", "options", "code", "message_prefix"),
     [
-        (Action.ON, {}, {}, ExitCode.DONE, "on: redfish: the machine powered on"),
-        (Action.QUERY, {}, {"query_only": True, "released": ""}, ExitCode.DONE, "off: redfish: the machine is off"),
-        (Action.ON, {}, {"query_only": True}, ExitCode.SETTING, "invalid settings: a probe cannot change"),
-        (Action.ON, {}, {"released": ""}, ExitCode.SETTING, "invalid settings: this Job was not started"),
-        (Action.ON, {"address": 1}, {}, ExitCode.SETTING, "invalid settings: redfish.address: "),
+        (PowerAction.ON, {}, {}, ExitCode.DONE, "on: redfish: the machine powered on"),
         (
-            Action.ON,
+            PowerAction.QUERY,
+            {},
+            {"query_only": True, "released": ""},
+            ExitCode.DONE,
+            "off: redfish: the machine is off",
+        ),
+        (PowerAction.ON, {}, {"query_only": True}, ExitCode.SETTING, "invalid settings: a probe cannot change"),
+        (PowerAction.ON, {}, {"released": ""}, ExitCode.SETTING, "invalid settings: this Job was not started"),
+        (PowerAction.ON, {"address": 1}, {}, ExitCode.SETTING, "invalid settings: redfish.address: "),
+        (
+            PowerAction.ON,
             {"secretName": "x"},
             {},
             ExitCode.SETTING,
             'invalid settings: redfish: Secret "x" does not exist or is empty',
         ),
         (
-            Action.ON,
+            PowerAction.ON,
             {"caSecretName": "device"},
             {},
             ExitCode.SETTING,
@@ -174,13 +182,13 @@ def test_job_reports_its_result_in_exit_code_and_termination_message(
 def test_job_that_changes_the_power_state_writes_no_transcript(bmc, main):
     """`main` checks that the log has only the termination message."""
     step = DriverStep("redfish", bmc.settings() | {"secretName": "x"})
-    assert main(PowerRequest(Action.ON, (step,), 60, debug=True).to_json())[0] == ExitCode.SETTING
+    assert main(PowerRequest(PowerAction.ON, (step,), 60, debug=True).to_json())[0] == ExitCode.SETTING
 
 
 def test_job_reports_an_invalid_request_or_secret_as_a_setting_error(bmc, main):
     assert main("{}") == (ExitCode.SETTING, "invalid settings: invalid power request: KeyError('steps') in '{}'")
     request = PowerRequest(
-        Action.ON, (DriverStep("redfish", bmc.settings() | {"caSecretName": "device"}),), 60
+        PowerAction.ON, (DriverStep("redfish", bmc.settings() | {"caSecretName": "device"}),), 60
     ).to_json()
     (bmc.folder / "device" / "ca.crt").write_text("not-a-certificate")
     assert main(request) == (
@@ -204,7 +212,7 @@ def test_steps_share_the_timeout_and_continue_after_an_unconfirmed_result(bmc, t
     bmc.machine.command = lambda **_: commands.append(sum(waits))
     steps = tuple(DriverStep("redfish", bmc.settings(), wait) for wait in (4, 2, 100))
     code, _ = run.execute_request(
-        PowerRequest(Action.ON, steps, timeout), DriverContext([bmc.folder / "device"], clock)
+        PowerRequest(PowerAction.ON, steps, timeout), DriverContext([bmc.folder / "device"], clock)
     )
     assert code == ExitCode.UNCONFIRMED
     assert commands == command_times

@@ -18,7 +18,7 @@ from pysnmp.proto.api import v2c
 from homelab_autoscaler.power.driver import ExitCode, PowerError
 from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.meter import PowerDraw
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime.testing import eventually
 
 SECRET = {"username": "user", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
@@ -167,7 +167,7 @@ def test_ssh_server_without_a_common_algorithm_is_not_reported_as_another_host_k
 
     with SshMachine(tmp_path) as host:
         monkeypatch.setattr(asyncssh, "connect", fail)
-        assert runner.switch(host, Action.OFF) is ExitCode.CREDENTIALS
+        assert runner.switch(host, PowerAction.OFF) is ExitCode.CREDENTIALS
     assert "only outdated algorithms" in runner.messages[-1]
     assert PASSWORD not in runner.messages[-1]
 
@@ -219,7 +219,7 @@ def test_snmp_command_that_works_despite_an_error_is_a_success(runner, tmp_path)
     """An AP8965 switches and answers genErr: https://github.com/phillipsnick/apc-pdu-snmp/issues/18."""
     pdu = Pdu(tmp_path)
     with snmp_agent(5, switches=True) as pdu.port:
-        assert runner.switch(pdu, Action.ON) is ExitCode.DONE, runner.messages
+        assert runner.switch(pdu, PowerAction.ON) is ExitCode.DONE, runner.messages
     assert "powered on" in runner.messages[-1]
 
 
@@ -359,14 +359,15 @@ def test_mqtts_reads_the_ca_from_the_named_secret(run, closed_port):
 )
 def test_talos_host_that_refuses_connections_is_not_reported_as_off(runner, tmp_path, endpoints, message):
     host = TalosMachine(tmp_path)
-    assert runner.switch(host, Action.OFF, node="127.0.0.77", endpoints=endpoints) is ExitCode.CONNECTION
+    assert runner.switch(host, PowerAction.OFF, node="127.0.0.77", endpoints=endpoints) is ExitCode.CONNECTION
     assert message in runner.messages[-1]
 
 
 def test_talos_key_of_another_certificate_is_reported_as_a_setting_error(runner, tmp_path):
     host = TalosMachine(tmp_path)
     assert (
-        runner.switch(host, Action.OFF, host.secrets | {"tls.key": host.wrong_secrets["tls.key"]}) is ExitCode.SETTING
+        runner.switch(host, PowerAction.OFF, host.secrets | {"tls.key": host.wrong_secrets["tls.key"]})
+        is ExitCode.SETTING
     )
     assert 'tls.crt and tls.key of Secret "device"' in runner.messages[-1]
 
@@ -381,16 +382,17 @@ def test_unmounted_secret_is_not_read_from_the_working_directory(runner, tmp_pat
 def test_ssh_runs_the_configured_command_or_poweroff(runner, tmp_path, command, expected):
     with SshMachine(tmp_path) as host:
         host.machine.rejects_commands = True
-        runner.switch(host, Action.OFF, command=command)
+        runner.switch(host, PowerAction.OFF, command=command)
     assert expected in host.received_commands[0]
 
 
 def test_invalid_ssh_settings_send_no_command(runner, tmp_path, closed_port):
     with SshMachine(tmp_path) as host:
-        assert runner.switch(host, Action.OFF, {"ssh-privatekey": "not-a-key"}) is ExitCode.SETTING
-        assert runner.switch(host, Action.OFF, hostKey="ssh-ed25519 AAAAAAAA") is ExitCode.SETTING
+        assert runner.switch(host, PowerAction.OFF, {"ssh-privatekey": "not-a-key"}) is ExitCode.SETTING
+        assert runner.switch(host, PowerAction.OFF, hostKey="ssh-ed25519 AAAAAAAA") is ExitCode.SETTING
         assert (
-            runner.switch(host, Action.ON, host.wrong_secrets, otherHost=True, command="true") is ExitCode.CREDENTIALS
+            runner.switch(host, PowerAction.ON, host.wrong_secrets, otherHost=True, command="true")
+            is ExitCode.CREDENTIALS
         )
-        assert runner.switch(host, Action.OFF, port=closed_port) is ExitCode.CONNECTION
+        assert runner.switch(host, PowerAction.OFF, port=closed_port) is ExitCode.CONNECTION
         assert host.received_commands == []

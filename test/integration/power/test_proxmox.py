@@ -8,7 +8,7 @@ from driver_pages import PageCommand, PageSlot, shell_commands
 from fakepve.pytest_plugin import _fakepve_pki, fakepve  # noqa: F401 - fixtures
 
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 LOCK_TIMEOUT = "can't lock file '/var/lock/qemu-server/lock-101.conf' - got timeout"
 
@@ -36,27 +36,27 @@ def after(cluster, seconds, **changes):
 @pytest.mark.parametrize(
     ("on", "guest", "action", "expected"),
     [
-        (True, {"qmpstatus": "paused"}, Action.ON, ["resume"]),
-        (True, {"qmpstatus": "suspended"}, Action.OFF, ["resume", "shutdown"]),
-        (True, {"qmpstatus": "prelaunch", "lock": "backup"}, Action.ON, ["resume"]),
-        (True, {"lock": "backup"}, Action.ON, []),
-        (False, {"lock": "suspended"}, Action.ON, ["start"]),
-        (False, {"lock": "suspended"}, Action.OFF, []),
-        (False, {"ha_state": "started"}, Action.OFF, ["shutdown"]),
-        (False, {"ha_state": "stopped"}, Action.ON, ["start"]),
+        (True, {"qmpstatus": "paused"}, PowerAction.ON, ["resume"]),
+        (True, {"qmpstatus": "suspended"}, PowerAction.OFF, ["resume", "shutdown"]),
+        (True, {"qmpstatus": "prelaunch", "lock": "backup"}, PowerAction.ON, ["resume"]),
+        (True, {"lock": "backup"}, PowerAction.ON, []),
+        (False, {"lock": "suspended"}, PowerAction.ON, ["start"]),
+        (False, {"lock": "suspended"}, PowerAction.OFF, []),
+        (False, {"ha_state": "started"}, PowerAction.OFF, ["shutdown"]),
+        (False, {"ha_state": "stopped"}, PowerAction.ON, ["start"]),
     ],
 )
 def test_guest_state_decides_the_commands(runner, cluster, on, guest, action, expected):
     cluster.machine.on = on
     vars(cluster).update(guest)
     assert runner.switch(cluster, action) is ExitCode.DONE, runner.messages
-    assert (cluster.actions, cluster.machine.on) == (expected, action is Action.ON)
+    assert (cluster.actions, cluster.machine.on) == (expected, action is PowerAction.ON)
 
 
 def test_shutdown_waits_for_a_backup_and_forces_nothing_meanwhile(runner, cluster):
     cluster.lock = "backup"
     after(cluster, 40, lock="")
-    assert runner.switch(cluster, Action.OFF, hardAfterSeconds=10) is ExitCode.DONE, runner.messages
+    assert runner.switch(cluster, PowerAction.OFF, hardAfterSeconds=10) is ExitCode.DONE, runner.messages
     assert cluster.actions == ["shutdown"]
 
 
@@ -71,48 +71,48 @@ def test_shutdown_waits_for_a_backup_and_forces_nothing_meanwhile(runner, cluste
 def test_guest_that_may_run_again_is_not_reported_as_off(runner, cluster, guest, message):
     cluster.machine.on = False
     vars(cluster).update(guest)
-    assert runner.switch(cluster, Action.OFF) is ExitCode.REJECTED
+    assert runner.switch(cluster, PowerAction.OFF) is ExitCode.REJECTED
     assert message in runner.messages[-1]
 
 
 def test_guest_in_the_ha_state_error_gets_no_command(runner, cluster):
     cluster.ha_state = "error"
-    assert runner.switch(cluster, Action.OFF) is ExitCode.REJECTED
+    assert runner.switch(cluster, PowerAction.OFF) is ExitCode.REJECTED
     assert cluster.actions == []
 
 
-@pytest.mark.parametrize(("action", "command"), [(Action.ON, "start"), (Action.OFF, "shutdown")])
+@pytest.mark.parametrize(("action", "command"), [(PowerAction.ON, "start"), (PowerAction.OFF, "shutdown")])
 def test_task_that_times_out_on_the_lock_is_repeated(runner, cluster, action, command):
     """See https://github.com/bpg/terraform-provider-proxmox/issues/995 and issue 1255 of that project."""
-    cluster.machine.on, cluster.task_errors = action is Action.OFF, [LOCK_TIMEOUT]
+    cluster.machine.on, cluster.task_errors = action is PowerAction.OFF, [LOCK_TIMEOUT]
     assert runner.switch(cluster, action, hardAfterSeconds=10) is ExitCode.DONE, runner.messages
     assert cluster.actions == [command]
 
 
 def test_failed_task_and_unknown_guest_are_reported(runner, cluster):
     cluster.machine.on, cluster.task_errors = False, ["volume 'local:101/disk.qcow2' does not exist"]
-    assert runner.switch(cluster, Action.ON) is ExitCode.UNCONFIRMED
+    assert runner.switch(cluster, PowerAction.ON) is ExitCode.UNCONFIRMED
     assert "disk.qcow2' does not exist). See the tasks of guest 101" in runner.messages[-1]
-    assert runner.switch(cluster, Action.ON, vmid=102) is ExitCode.SETTING
+    assert runner.switch(cluster, PowerAction.ON, vmid=102) is ExitCode.SETTING
     assert "guest 102 was not found" in runner.messages[-1]
 
 
 @pytest.mark.parametrize("ha_state", ["", "started"])
 def test_guest_that_ignores_the_shutdown_is_forced_off(runner, cluster, ha_state):
     cluster.ignores_acpi, cluster.ha_state = True, ha_state
-    assert runner.switch(cluster, Action.OFF, hardAfterSeconds=30) is ExitCode.DONE, runner.messages
+    assert runner.switch(cluster, PowerAction.OFF, hardAfterSeconds=30) is ExitCode.DONE, runner.messages
     assert (cluster.actions, cluster.machine.on) == (["shutdown", "stop"], False)
 
 
 def test_force_aborts_a_shutdown_task_that_outlasts_its_timeout(runner, cluster):
     cluster.ignores_acpi, cluster.now = True, lambda: 0
-    assert runner.switch(cluster, Action.OFF, hardAfterSeconds=30) is ExitCode.DONE, runner.messages
+    assert runner.switch(cluster, PowerAction.OFF, hardAfterSeconds=30) is ExitCode.DONE, runner.messages
     assert cluster.actions == ["shutdown", "stop"]
 
 
 def test_ha_manager_does_not_force_off_later_unless_the_slot_allows_it(runner, cluster):
     cluster.ignores_acpi, cluster.ha_state = True, "started"
-    assert runner.switch(cluster, Action.OFF) is ExitCode.UNCONFIRMED
+    assert runner.switch(cluster, PowerAction.OFF) is ExitCode.UNCONFIRMED
     runner.clock.wait(30 * 24 * 3600)
     cluster.run_ha_manager()
     assert cluster.machine.on
@@ -121,7 +121,7 @@ def test_ha_manager_does_not_force_off_later_unless_the_slot_allows_it(runner, c
 @pytest.mark.parametrize("stopped_after", [30, float("inf")], ids=["terminated", "timed out"])
 def test_job_leaves_no_task_that_holds_the_lock(runner, cluster, stopped_after):
     cluster.ignores_acpi, runner.clock.end_at = True, stopped_after
-    assert runner.switch(cluster, Action.OFF) is ExitCode.UNCONFIRMED
+    assert runner.switch(cluster, PowerAction.OFF) is ExitCode.UNCONFIRMED
     assert (cluster.actions, cluster.holds_lock) == (["shutdown"], False)
 
 
@@ -129,7 +129,7 @@ def test_job_leaves_no_task_that_holds_the_lock(runner, cluster, stopped_after):
 def test_guest_is_found_on_another_node(runner, cluster, node):
     """See https://github.com/bpg/terraform-provider-proxmox/issues/1411."""
     cluster.node = "pve2"
-    assert runner.switch(cluster, Action.OFF, node=node) is ExitCode.DONE, runner.messages
+    assert runner.switch(cluster, PowerAction.OFF, node=node) is ExitCode.DONE, runner.messages
     assert cluster.actions == ["shutdown"]
 
 
@@ -138,7 +138,7 @@ def test_guest_that_moves_after_the_command_is_followed(runner, cluster, down):
     """See https://github.com/Telmate/terraform-provider-proxmox/issues/1343."""
     cluster.ignores_acpi = True
     after(cluster, 20, node="pve2", down=down, _tasks={} if down else cluster._tasks)
-    assert runner.switch(cluster, Action.OFF, hardAfterSeconds=30) is ExitCode.DONE, runner.messages
+    assert runner.switch(cluster, PowerAction.OFF, hardAfterSeconds=30) is ExitCode.DONE, runner.messages
     assert cluster.actions == ["shutdown", "stop"]
 
 
@@ -154,8 +154,8 @@ def test_documented_slot_works_with_only_the_documented_privileges(runner, fakep
     address = {"10.0.0.11:8006": fakepve.url.removeprefix("https://")}
     fingerprint = PageCommand("proxmox.md", "openssl").run(address).strip().partition("=")[2].replace(":", "")
     replace = address | {slot.manifest["spec"]["power"]["proxmox"]["certificateSha256"]: fingerprint}
-    assert slot.run(runner, Action.ON, replace=replace) is ExitCode.DONE, runner.messages
+    assert slot.run(runner, PowerAction.ON, replace=replace) is ExitCode.DONE, runner.messages
     assert guest.status == "running"
     guest.node = "pve2"
-    assert slot.run(runner, Action.OFF, replace=replace) is ExitCode.DONE, runner.messages
+    assert slot.run(runner, PowerAction.OFF, replace=replace) is ExitCode.DONE, runner.messages
     assert guest.status == "stopped"

@@ -12,7 +12,7 @@ from driver_pages import PageCommand, PageSlot
 from homelab_autoscaler.power.driver import DeviceState, ExitCode, NoMeterError
 from homelab_autoscaler.power.drivers.snmp import SnmpDriver
 from homelab_autoscaler.power.meter import PowerDraw
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.transport import snmp_client
 
 pytestmark = [
@@ -68,7 +68,9 @@ def test_profile_switches_and_measures_its_outlet(start, open_driver, kind):
 def test_v3_protocols_power_on(runner, start, auth, priv):
     pdu = start(protocols=(auth, priv))
     user = {key: value for key, value in pdu.user.items() if (key, priv) != ("privPassword", "none")}
-    assert runner.switch(pdu, Action.ON, user, authProtocol=auth, privProtocol=priv) is ExitCode.DONE, runner.messages
+    assert runner.switch(pdu, PowerAction.ON, user, authProtocol=auth, privProtocol=priv) is ExitCode.DONE, (
+        runner.messages
+    )
     assert pdu.commands() == ["on"]
 
 
@@ -89,23 +91,23 @@ def test_wrong_v3_login_names_the_fix(runner, start, limit_requests, secret, set
     if code is ExitCode.CONNECTION:
         limit_requests(0.1)
     pdu = start()
-    assert runner.switch(pdu, Action.ON, pdu.user | secret, **settings) is code, runner.messages
+    assert runner.switch(pdu, PowerAction.ON, pdu.user | secret, **settings) is code, runner.messages
     assert fix in runner.messages[-1]
 
 
 @pytest.mark.exhaustive
 def test_unit_that_ignores_v2c_gets_a_hint_to_use_v1(runner, start, limit_requests):
     limit_requests(1)
-    assert runner.switch(start(only_v1=True), Action.ON) is ExitCode.CONNECTION, runner.messages
+    assert runner.switch(start(only_v1=True), PowerAction.ON) is ExitCode.CONNECTION, runner.messages
     assert "set version: v1" in runner.messages[-1]
 
 
 def test_unit_with_only_v1_and_no_meter_is_switched(runner, start):
     """See https://github.com/centreon/centreon-plugins/issues/1389, where an Eaton PDU ignores v2c."""
     pdu = start(EatonPdu, on=True, only_v1=True, overrides={EatonPdu.METER: None})
-    assert runner.switch(pdu, Action.OFF, pdu.wrong_secrets, version="v1") is ExitCode.CREDENTIALS, runner.messages
+    assert runner.switch(pdu, PowerAction.OFF, pdu.wrong_secrets, version="v1") is ExitCode.CREDENTIALS, runner.messages
     assert "write access" in runner.messages[-1]
-    assert runner.switch(pdu, Action.OFF, version="v1") is ExitCode.DONE, runner.messages
+    assert runner.switch(pdu, PowerAction.OFF, version="v1") is ExitCode.DONE, runner.messages
     assert pdu.commands() == ["off"]
 
 
@@ -114,7 +116,7 @@ def test_unit_with_only_v1_and_no_meter_is_switched(runner, start):
 @pytest.mark.parametrize("state", [None, ("string", "on"), ("ipaddress", "10.0.0.1"), ("counter", 2)])
 def test_missing_or_mistyped_state_is_a_setting_error(runner, start, version, state):
     pdu = start(overrides={Pdu.STATE: state})
-    assert runner.switch(pdu, Action.ON, version=version) is ExitCode.SETTING, runner.messages
+    assert runner.switch(pdu, PowerAction.ON, version=version) is ExitCode.SETTING, runner.messages
     assert pdu.commands() == []
 
 
@@ -162,9 +164,9 @@ def test_reply_that_arrives_after_the_request_was_repeated_is_used(start, open_d
 def test_poe_port_that_delivers_no_power_is_not_on_but_can_be_turned_off(runner, start):
     """An enabled port can stay in `searching`: https://github.com/Hurricos/realtek-poe/issues/30."""
     switch = start(PoeSwitch, on=True, overrides={PoeSwitch.DETECTION: 2})
-    assert runner.switch(switch, Action.ON) is ExitCode.UNCONFIRMED, runner.messages
+    assert runner.switch(switch, PowerAction.ON) is ExitCode.UNCONFIRMED, runner.messages
     assert "delivers no power" in runner.messages[-1]
-    assert runner.switch(switch, Action.OFF) is ExitCode.DONE, runner.messages
+    assert runner.switch(switch, PowerAction.OFF) is ExitCode.DONE, runner.messages
     assert not switch.machine.on
 
 
@@ -184,8 +186,8 @@ def test_documented_slot_powers_on_and_off(runner, start, tmp_path, slot, kind, 
     device.machine.load = host.machine
     replace = {"outlet: 4": "outlet: 3"} if slot.name == "pi-2" else {}
     with host:
-        assert slot.run(runner, Action.ON, device, replace=replace) is ExitCode.DONE, runner.messages
-        assert slot.run(runner, Action.OFF, host, device, replace=replace) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.ON, device, replace=replace) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.OFF, host, device, replace=replace) is ExitCode.DONE, runner.messages
     assert (host.commands(), device.commands()) == (["off"], ["on", "off"])
 
 

@@ -9,7 +9,7 @@ from driver_pages import PageCommand, PageSlot
 
 from homelab_autoscaler.power.driver import DeviceState, ExitCode
 from homelab_autoscaler.power.drivers.ssh import SshDriver
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 
 ENDINGS = {
     "TERM": "kill -TERM $$",
@@ -53,19 +53,19 @@ def exiting_with(status):
 def shut_down_and_cut(runner, host, plug, **settings):
     plug.machine.on = True
     steps = DriverStep("ssh", host.settings() | settings), DriverStep("plug", plug.settings() | {"cutRunning": True})
-    return runner.run(PowerRequest(Action.OFF, steps, 180), [host], {"device": host.secrets | plug.secrets})
+    return runner.run(PowerRequest(PowerAction.OFF, steps, 180), [host], {"device": host.secrets | plug.secrets})
 
 
 @pytest.mark.parametrize(
     ("status", "action", "other_host", "code", "message"),
     [
-        (1, Action.OFF, False, ExitCode.REJECTED, "exited with code 1 (halt: failed). Check the command"),
-        (1, Action.OFF, True, ExitCode.REJECTED, "exited with code 1"),
-        (1, Action.ON, True, ExitCode.UNCONFIRMED, "exited with code 1 (halt: failed). Run it on"),
-        (127, Action.ON, True, ExitCode.REJECTED, "exited with code 127"),
-        (143, Action.OFF, False, ExitCode.UNCONFIRMED, "still on"),
-        (255, Action.OFF, True, ExitCode.UNCONFIRMED, "exited with code 255"),
-        (None, Action.OFF, True, ExitCode.UNCONFIRMED, "returned no exit code"),
+        (1, PowerAction.OFF, False, ExitCode.REJECTED, "exited with code 1 (halt: failed). Check the command"),
+        (1, PowerAction.OFF, True, ExitCode.REJECTED, "exited with code 1"),
+        (1, PowerAction.ON, True, ExitCode.UNCONFIRMED, "exited with code 1 (halt: failed). Run it on"),
+        (127, PowerAction.ON, True, ExitCode.REJECTED, "exited with code 127"),
+        (143, PowerAction.OFF, False, ExitCode.UNCONFIRMED, "still on"),
+        (255, PowerAction.OFF, True, ExitCode.UNCONFIRMED, "exited with code 255"),
+        (None, PowerAction.OFF, True, ExitCode.UNCONFIRMED, "returned no exit code"),
     ],
 )
 def test_exit_status_shows_whether_the_command_had_an_effect(
@@ -99,7 +99,7 @@ def test_machine_that_refuses_connections_after_the_command_is_still_powering_of
 def test_command_that_is_ended_by_its_own_shutdown_counts_as_sent(runner, tmp_path, server, ending):
     with server(tmp_path) as host:
         host.run_instead(f"echo off >> ledger; kill $(cat pid); {ENDINGS[ending]}")
-        assert runner.switch(host, Action.OFF) is ExitCode.DONE, runner.messages
+        assert runner.switch(host, PowerAction.OFF) is ExitCode.DONE, runner.messages
         assert host.commands() == ["off"]
 
 
@@ -125,7 +125,7 @@ def test_machine_that_rejects_logins_after_the_command_keeps_its_power(runner, t
 def test_host_key_of_a_type_that_the_server_lacks_is_reported_as_a_mismatch(runner, tmp_path):
     key = asyncssh.generate_private_key("ecdsa-sha2-nistp256").export_public_key().decode().strip()
     with OpenSshMachine(tmp_path) as host:
-        assert runner.switch(host, Action.OFF, hostKey=key) is ExitCode.CREDENTIALS, runner.messages
+        assert runner.switch(host, PowerAction.OFF, hostKey=key) is ExitCode.CREDENTIALS, runner.messages
     assert "does not match hostKey" in runner.messages[-1]
     assert host.commands() == []
 
@@ -138,7 +138,7 @@ def test_documented_login_and_suspend_slot_work(runner, tmp_path):
         PageCommand("ssh.md", "ssh").run({"key": f"{tmp_path}/user", "autoscaler@10.0.0.32": f"{trust} 127.0.0.1"})
         host.machine.ignores_commands = False
         (tmp_path / "ledger").unlink()
-        assert PageSlot("sleep.md", "desk-6").run(runner, Action.OFF, host) is ExitCode.DONE, runner.messages
+        assert PageSlot("sleep.md", "desk-6").run(runner, PowerAction.OFF, host) is ExitCode.DONE, runner.messages
     assert (tmp_path / "asked").read_text().splitlines() == ["true", "sudo -n systemctl suspend"]
 
 
@@ -150,11 +150,11 @@ def test_libvirt_recipe_is_idempotent_and_fails_for_an_unknown_domain(runner, tm
         host.run_instead(LIBVIRT)
         (tmp_path / "name").write_text("vm-1")
         (tmp_path / "state").write_text("5")
-        for action in (Action.ON, Action.ON, Action.OFF, Action.OFF):
+        for action in (PowerAction.ON, PowerAction.ON, PowerAction.OFF, PowerAction.OFF):
             assert slot.run(runner, action, host) is ExitCode.DONE, runner.messages
         assert host.commands() == ["on", "off"]
         (tmp_path / "name").write_text("renamed")
-        assert slot.run(runner, Action.OFF, host) is ExitCode.REJECTED, runner.messages
+        assert slot.run(runner, PowerAction.OFF, host) is ExitCode.REJECTED, runner.messages
 
 
 @pytest.mark.partners
@@ -163,8 +163,8 @@ def test_router_recipe_works_with_dropbear(runner, tmp_path):
     with DropbearMachine(tmp_path) as host:
         power_off = (tmp_path / "off.sh").read_text()
         host.run_instead('etherwake() { echo "$3" > woken; }; eval "$SSH_ORIGINAL_COMMAND"')
-        assert slot.run(runner, Action.ON, host) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.ON, host) is ExitCode.DONE, runner.messages
         assert (tmp_path / "woken").read_text() == "52:54:00:12:34:56\n"
         host.run_instead(power_off)
-        assert slot.run(runner, Action.OFF, host) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.OFF, host) is ExitCode.DONE, runner.messages
         assert host.commands() == ["off"]

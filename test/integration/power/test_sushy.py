@@ -12,7 +12,7 @@ from installed.cluster import kubectl
 
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 
 @pytest.fixture
@@ -25,24 +25,24 @@ def bmc(tmp_path):
 def test_slow_bmc_is_polled_until_the_machine_is_on(runner, bmc):
     bmc.secrets["ca.crt"] = bmc.authority
     runner.clock = run.JobClock()
-    assert PageSlot("redfish.md", "rack-1").run(runner, Action.ON, bmc) is ExitCode.DONE, runner.messages
+    assert PageSlot("redfish.md", "rack-1").run(runner, PowerAction.ON, bmc) is ExitCode.DONE, runner.messages
     assert "powered on" in runner.messages[-1]
 
 
 @pytest.mark.requirement("SEC-707")
 def test_certificate_is_verified_by_ca_or_fingerprint_unless_disabled(runner, bmc):
-    assert runner.switch(bmc, Action.OFF, {**bmc.secrets, "ca.crt": bmc.stranger}) is ExitCode.CREDENTIALS
+    assert runner.switch(bmc, PowerAction.OFF, {**bmc.secrets, "ca.crt": bmc.stranger}) is ExitCode.CREDENTIALS
     assert "is not trusted" in runner.messages[-1]
     der = ssl.PEM_cert_to_DER_cert(ssl.get_server_certificate(("127.0.0.1", bmc.port)))
     pinned = {"caSecretName": None, "certificateSha256": hashlib.sha256(der).hexdigest()}
-    assert runner.switch(bmc, Action.OFF, **pinned) is ExitCode.DONE, runner.messages
-    assert runner.switch(bmc, Action.OFF, **{**pinned, "certificateSha256": "0" * 64}) is ExitCode.CREDENTIALS, (
+    assert runner.switch(bmc, PowerAction.OFF, **pinned) is ExitCode.DONE, runner.messages
+    assert runner.switch(bmc, PowerAction.OFF, **{**pinned, "certificateSha256": "0" * 64}) is ExitCode.CREDENTIALS, (
         runner.messages
     )
-    assert runner.switch(bmc, Action.OFF, caSecretName=None, insecureSkipVerify=True) is ExitCode.DONE
+    assert runner.switch(bmc, PowerAction.OFF, caSecretName=None, insecureSkipVerify=True) is ExitCode.DONE
     wrong = {"username": "admin", "password": "an0ther"}
-    assert runner.switch(bmc, Action.OFF, wrong, **pinned) is ExitCode.CREDENTIALS
-    assert runner.switch(bmc, Action.OFF, **pinned, system="rack-9") is ExitCode.SETTING
+    assert runner.switch(bmc, PowerAction.OFF, wrong, **pinned) is ExitCode.CREDENTIALS
+    assert runner.switch(bmc, PowerAction.OFF, **pinned, system="rack-9") is ExitCode.SETTING
     assert 'no system "rack-9". Set system to one of the IDs' in runner.messages[-1]
 
 
@@ -53,7 +53,7 @@ def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(ru
     pin = printed.strip().partition("=")[2].replace(":", "")
     slot = PageSlot("redfish.md", "rack-1")
     replace = {"10.0.0.21": bmc_address, slot.manifest["spec"]["power"]["redfish"]["certificateSha256"]: pin}
-    code = slot.run(runner, Action.QUERY, replace=replace, secrets={"bmc-rack-1": bmc.secrets})
+    code = slot.run(runner, PowerAction.QUERY, replace=replace, secrets={"bmc-rack-1": bmc.secrets})
     assert code is ExitCode.DONE, runner.messages
     # No container runs here. kubectl generates the pod, and the local curl runs with the pod's arguments.
     line = PageCommand("redfish.md", "kubectl").text

@@ -18,7 +18,7 @@ from installed.cluster import kubectl
 
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 PROXIED = {"node": "10.0.0.37", "endpoints": ["127.0.0.1"]}
 KEYS = {"ECDSA": lambda: ec.generate_private_key(ec.SECP256R1()), "RSA": lambda: rsa.generate_private_key(65537, 2048)}
@@ -38,11 +38,13 @@ def encoded(secret):
 def test_secret_may_be_a_talosconfig_with_several_contexts(runner, machine):
     config = json.loads(machine.talosconfig())
     config["contexts"]["another"] = {"endpoints": []}
-    assert runner.switch(machine, Action.OFF, {"talosconfig": yaml.safe_dump(config)}) is ExitCode.DONE, runner.messages
+    assert runner.switch(machine, PowerAction.OFF, {"talosconfig": yaml.safe_dump(config)}) is ExitCode.DONE, (
+        runner.messages
+    )
 
 
 def test_secret_values_may_still_be_in_base64(runner, machine):
-    assert runner.switch(machine, Action.QUERY, encoded(machine.secrets)) is ExitCode.DONE, runner.messages
+    assert runner.switch(machine, PowerAction.QUERY, encoded(machine.secrets)) is ExitCode.DONE, runner.messages
 
 
 @pytest.mark.parametrize("algorithm", KEYS)
@@ -51,13 +53,13 @@ def test_older_key_types_work(runner, tmp_path, monkeypatch, algorithm):
     with TalosMachine(tmp_path, issue("talos", key=key)) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
         secret = machine.login(issue("os:admin", machine.authority, key))
-        assert runner.switch(machine, Action.QUERY, secret) is ExitCode.DONE, runner.messages
+        assert runner.switch(machine, PowerAction.QUERY, secret) is ExitCode.DONE, runner.messages
 
 
 def test_expired_client_certificate_is_named(runner, tmp_path):
     machine = TalosMachine(tmp_path)
     secret = machine.login(issue("os:operator", machine.authority, age=timedelta(days=2)))
-    assert runner.switch(machine, Action.OFF, secret) is ExitCode.CREDENTIALS
+    assert runner.switch(machine, PowerAction.OFF, secret) is ExitCode.CREDENTIALS
     assert 'the client certificate in Secret "device" expired on 2' in runner.messages[-1]
 
 
@@ -73,7 +75,7 @@ def test_expired_client_certificate_is_named(runner, tmp_path):
 )
 def test_malformed_secret_value_is_named(runner, tmp_path, key, value):
     machine = TalosMachine(tmp_path)
-    assert runner.switch(machine, Action.OFF, machine.secrets | {key: value}) is ExitCode.SETTING
+    assert runner.switch(machine, PowerAction.OFF, machine.secrets | {key: value}) is ExitCode.SETTING
     assert f'{key} of Secret "device" is not ' in runner.messages[-1]
 
 
@@ -92,7 +94,7 @@ def test_malformed_secret_value_is_named(runner, tmp_path, key, value):
 )
 def test_only_a_machine_that_does_not_answer_the_endpoint_is_off(runner, machine, error, code):
     machine.errors_after_shutdown = [error]
-    assert runner.switch(machine, Action.OFF, **PROXIED) is code, runner.messages
+    assert runner.switch(machine, PowerAction.OFF, **PROXIED) is code, runner.messages
     assert machine.commands() == ["off"]
 
 
@@ -106,11 +108,11 @@ def test_name_that_stops_resolving_does_not_show_that_the_machine_is_off(runner,
 
     machine.machine.ignores_commands = True
     monkeypatch.setattr(socket, "getaddrinfo", resolve_until_the_shutdown)
-    assert runner.switch(machine, Action.OFF) is ExitCode.UNCONFIRMED, runner.messages
+    assert runner.switch(machine, PowerAction.OFF) is ExitCode.UNCONFIRMED, runner.messages
 
 
 def test_machine_may_be_one_of_its_own_endpoints(runner, machine):
-    assert runner.switch(machine, Action.OFF, endpoints=["127.0.0.1"]) is ExitCode.DONE, runner.messages
+    assert runner.switch(machine, PowerAction.OFF, endpoints=["127.0.0.1"]) is ExitCode.DONE, runner.messages
     assert set(machine.requested_nodes) == {None}
 
 
@@ -127,7 +129,7 @@ class WorkerFirst(TalosMachine):
 @pytest.mark.parametrize("machine", [WorkerFirst], indirect=True)
 def test_worker_among_the_endpoints_is_skipped(runner, machine):
     """See https://github.com/siderolabs/talos/issues/9485."""
-    assert runner.switch(machine, Action.OFF, node="10.0.0.37", endpoints=["127.0.0.1"] * 2) is ExitCode.DONE
+    assert runner.switch(machine, PowerAction.OFF, node="10.0.0.37", endpoints=["127.0.0.1"] * 2) is ExitCode.DONE
 
 
 @pytest.fixture
@@ -160,8 +162,8 @@ def test_documented_commands_and_slot_shut_the_machine_down(runner, real_pki_mac
         {key: base64.b64decode(value).decode() for key, value in separate_keys.items()},
         {"talosconfig": (tmp_path / "talosconfig").read_text()},
     ):
-        assert runner.switch(machine, Action.QUERY, login) is ExitCode.DONE, runner.messages
-    code = slot.run(runner, Action.OFF, machine, replace=addresses, secrets={secret["metadata"]["name"]: values})
+        assert runner.switch(machine, PowerAction.QUERY, login) is ExitCode.DONE, runner.messages
+    code = slot.run(runner, PowerAction.OFF, machine, replace=addresses, secrets={secret["metadata"]["name"]: values})
     assert (code, machine.commands()) == (ExitCode.DONE, ["off"]), runner.messages
 
 

@@ -12,7 +12,7 @@ from devices.talos import TalosMachine
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 SHORT_TIMEOUT = 0.05
 
@@ -39,7 +39,7 @@ def udp_port():
 
 @pytest.mark.slow  # pyghmi has no option for its timeouts.
 def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, udp_port):
-    code = runner.switch(IpmiBmc(tmp_path), Action.ON, port=udp_port)
+    code = runner.switch(IpmiBmc(tmp_path), PowerAction.ON, port=udp_port)
     assert code is ExitCode.CONNECTION, runner.messages
 
 
@@ -47,27 +47,29 @@ def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, udp_port):
 def test_unresponsive_pdu_times_out(runner, tmp_path, limit_requests, udp_port, login):
     limit_requests(10 * SHORT_TIMEOUT)
     pdu = Pdu(tmp_path)
-    assert runner.switch(pdu, Action.ON, getattr(pdu, login), port=udp_port) is ExitCode.CONNECTION, runner.messages
+    assert runner.switch(pdu, PowerAction.ON, getattr(pdu, login), port=udp_port) is ExitCode.CONNECTION, (
+        runner.messages
+    )
 
 
 def test_unresponsive_mqtt_broker_times_out(runner, tmp_path, limit_requests, tcp_port):
     limit_requests(SHORT_TIMEOUT)
-    assert runner.switch(MqttPlug(tmp_path), Action.ON, broker=f"mqtt://127.0.0.1:{tcp_port}") is ExitCode.CONNECTION, (
-        runner.messages
-    )
+    assert (
+        runner.switch(MqttPlug(tmp_path), PowerAction.ON, broker=f"mqtt://127.0.0.1:{tcp_port}") is ExitCode.CONNECTION
+    ), runner.messages
 
 
 def test_unresponsive_ssh_server_times_out_and_is_not_reported_as_off(runner, tmp_path, limit_requests, tcp_port):
     limit_requests(SHORT_TIMEOUT)
     with SshMachine(tmp_path) as machine:
-        assert runner.switch(machine, Action.OFF, port=tcp_port) is ExitCode.CONNECTION, runner.messages
+        assert runner.switch(machine, PowerAction.OFF, port=tcp_port) is ExitCode.CONNECTION, runner.messages
 
 
 @pytest.mark.parametrize("more", [{}, {"otherHost": True, "command": "off"}], ids=["itself", "other-host"])
 def test_ssh_server_that_hangs_after_login_times_out(runner, tmp_path, limit_requests, more):
     limit_requests(1)
     with SshMachine(tmp_path, hangs_after_login=True) as machine:
-        assert runner.switch(machine, Action.OFF, **more) is ExitCode.UNCONFIRMED, runner.messages
+        assert runner.switch(machine, PowerAction.OFF, **more) is ExitCode.UNCONFIRMED, runner.messages
     assert "did not acknowledge the command" in runner.messages[-1]
 
 
@@ -77,6 +79,6 @@ def test_unresponsive_talos_api_times_out_and_is_not_reported_as_off(
 ):
     monkeypatch.setattr(talos, "_PORT", tcp_port)
     limit_requests(SHORT_TIMEOUT)
-    assert runner.switch(TalosMachine(tmp_path), Action.OFF, endpoints=endpoints) is ExitCode.CONNECTION, (
+    assert runner.switch(TalosMachine(tmp_path), PowerAction.OFF, endpoints=endpoints) is ExitCode.CONNECTION, (
         runner.messages
     )

@@ -11,7 +11,7 @@ from devices.talos import TalosMachine
 
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.power.transport.tls import ConnectionLostError, unary_call
 
 EMPTY_SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"
@@ -75,5 +75,5 @@ def test_another_process_that_connects_first_does_not_get_the_connection(runner,
     monkeypatch.setattr(grpc, "insecure_channel", open_channel_after_intruder)
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
-        assert runner.switch(machine, Action.OFF) is ExitCode.DONE
+        assert runner.switch(machine, PowerAction.OFF) is ExitCode.DONE
         assert machine.commands() == ["off"]

@@ -13,7 +13,7 @@ from devices.ssh import SshMachine
 from driver_pages import PageSlot
 
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 
 pytestmark = pytest.mark.partners
 
@@ -102,7 +102,7 @@ def card(namespaces):
         process.kill()
 
 
-def wake(namespace, mac=SLEEPING_MAC, secrets="", action=Action.ON, **settings):
+def wake(namespace, mac=SLEEPING_MAC, secrets="", action=PowerAction.ON, **settings):
     """Run a power Job's process in a namespace. Return its exit code and output."""
     request = PowerRequest(action, (DriverStep("wakeOnLan", {"mac": mac, **settings}),), 60)
     variables = {
@@ -156,7 +156,7 @@ def test_documented_slot_wakes_the_machine_although_the_default_route_leads_else
     wake(namespaces["node"], LAST, interface="lan")
     assert card() == broadcasts_for(settings["mac"]) + broadcasts_for(LAST)
     with SshMachine(tmp_path) as machine:
-        assert slot.run(runner, Action.OFF, machine) is ExitCode.DONE, runner.messages
+        assert slot.run(runner, PowerAction.OFF, machine) is ExitCode.DONE, runner.messages
     assert machine.commands() == ["off"]
 
 
@@ -190,8 +190,11 @@ def test_job_in_the_pod_network_reports_that_it_has_no_external_interface(namesp
 
 def test_probe_finds_the_mac_address_without_sending_a_wake_packet(namespaces, card):
     bridge_json = subprocess.check_output(["ip", "-j", "-n", namespaces["switch"], "link", "show", "bridge"])
-    _, output = wake(namespaces["node"], action=Action.QUERY, lastAddress="10.77.0.1")
+    _, output = wake(namespaces["node"], action=PowerAction.QUERY, lastAddress="10.77.0.1")
     assert f"has the MAC address {json.loads(bridge_json)[0]['address']}" in output
-    assert "was not found on the network" in wake(namespaces["node"], action=Action.QUERY, lastAddress="10.77.0.31")[1]
+    assert (
+        "was not found on the network"
+        in wake(namespaces["node"], action=PowerAction.QUERY, lastAddress="10.77.0.31")[1]
+    )
     wake(namespaces["node"], LAST, interface="lan")
     assert card() == broadcasts_for(LAST)

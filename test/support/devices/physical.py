@@ -21,7 +21,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import MeterVerdict, PowerDraw
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 
 RUNNING_WATTS, STANDBY_WATTS, THRESHOLD = 60.0, 2.0, 8
 FIRMWARE_SECONDS = 20
@@ -103,7 +103,7 @@ class World:
 
     def run(self, action, *steps, verified=False, sees_ssh_port=True, timeout=300):
         """Run a Job. Return its exit code, its termination message, and the verdict that the operator reads."""
-        ports = (SSH.machine_port,) if action is Action.ON and sees_ssh_port else ()
+        ports = (SSH.machine_port,) if action is PowerAction.ON and sees_ssh_port else ()
         request = PowerRequest(
             action, steps, timeout, verified_meters=(METERED.meter_id,) if verified else (), machine_ports=ports
         )

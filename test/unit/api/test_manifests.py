@@ -11,7 +11,7 @@ from homelab_api.crd import definitions
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec
 from homelab_autoscaler.settings import Settings
 
@@ -74,7 +74,7 @@ def test_sample_claim_references_sample_slot_and_has_future_deadline():
 
 def test_sample_slots_contain_no_inline_credentials():
     for slot in load_samples(Node):
-        for action in Action:
+        for action in PowerAction:
             (step,) = driver_steps(slot.spec.power, action)
             assert dict(step.secrets()) == {"secretName": f"bmc-{slot.name}", "caSecretName": "bmc-authority"}
             assert step.settings.keys() - dict(step.secrets()) == {"address"}

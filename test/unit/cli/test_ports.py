@@ -4,7 +4,7 @@ import socket
 
 import pytest
 
-from homelab_autoscaler.cli.errors import CommandError, ExitCode, UsageError
+from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, UsageError
 from homelab_autoscaler.cli.ports import check_free, split_address
 from kube_sandbox.net import free_port
 
@@ -16,7 +16,7 @@ def test_address_in_use_error_names_the_flag():
         with pytest.raises(CommandError, match=rf"--health-address: {address} is already in use") as error:
             check_free("--health-address", address)
 
-    assert error.value.code is ExitCode.FAILED
+    assert error.value.code is CommandExitCode.FAILED
 
 
 def test_check_leaves_a_free_address_free():

@@ -4,7 +4,7 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from homelab_autoscaler.cli.errors import ExitCode, UsageError
+from homelab_autoscaler.cli.errors import CommandExitCode, UsageError
 from homelab_autoscaler.cli.settings_flags import flag_name, read_settings, with_settings_flags
 from homelab_autoscaler.settings import Settings
 
@@ -75,7 +75,7 @@ def test_invalid_flag_error_names_flag_value_and_constraint(field, value, parts)
     with pytest.raises(UsageError) as error:
         read_settings({field: value})
 
-    assert error.value.code is ExitCode.USAGE
+    assert error.value.code is CommandExitCode.USAGE
     assert [part for part in parts if part not in str(error.value)] == []
 
 

@@ -12,7 +12,7 @@ from homelab_autoscaler.power import evidence
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.evidence import Evidence, MeterHistory
 from homelab_autoscaler.power.meter import MeterVerdict, PowerDraw
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 NEVER = math.inf
 OFF = Machine(started_at=NEVER)
@@ -44,7 +44,7 @@ SHUTS_DOWN = st.builds(
 ) | st.builds(Machine, halts=st.integers(5, 64))
 STARTS = st.builds(Machine, started_at=st.integers(-150, 200), reachable=st.booleans())
 ANY_MACHINE = one_of(IGNORES, HANGS_WITH_NETWORK, HANGS_SILENTLY, UNREACHABLE) | STARTS | SHUTS_DOWN | REFUSES
-METERED_JOB = one_of((Action.ON, METERED), (Action.OFF, SSH, METERED), (Action.OFF, OTHER_HOST, METERED))
+METERED_JOB = one_of((PowerAction.ON, METERED), (PowerAction.OFF, SSH, METERED), (PowerAction.OFF, OTHER_HOST, METERED))
 FAILED_ATTEMPTS = one_of(0, 1, 6)
 
 
@@ -68,14 +68,14 @@ def meter_that_never_read_high_is_safe(draw):
 
 
 def meter_that_breaks_between_jobs_is_safe(draw):
-    job = draw(one_of((Action.ON, METERED), (Action.OFF, SSH, METERED)))
+    job = draw(one_of((PowerAction.ON, METERED), (PowerAction.OFF, SSH, METERED)))
     machine = draw(one_of(HANGS_SILENTLY, HANGS_WITH_NETWORK) | SHUTS_DOWN)
     assert_keeps_data(job, machine, draw(ALWAYS_LOW_METER), draw(FAILED_ATTEMPTS), verified=True)
 
 
 def reachable_machine_is_safe_with_any_meter(draw):
     machine = draw(one_of(IGNORES, HANGS_WITH_NETWORK) | SHUTS_DOWN | REFUSES)
-    job = draw(one_of((Action.ON, METERED), (Action.OFF, SSH, METERED)))
+    job = draw(one_of((PowerAction.ON, METERED), (PowerAction.OFF, SSH, METERED)))
     assert_keeps_data(job, machine, draw(ANY_METER), draw(FAILED_ATTEMPTS), verified=True)
 
 
@@ -85,21 +85,21 @@ def permission_does_not_override_a_refused_or_timely_shutdown(draw):
     )
     if machine.network_stops > 200:  # The step runs out of time, so the shutdown counts as hung.
         machine = IGNORES
-    job = Action.OFF, first, draw(one_of(CUT_RUNNING, HARD_IF_NO_SOFT))
+    job = PowerAction.OFF, first, draw(one_of(CUT_RUNNING, HARD_IF_NO_SOFT))
     assert_keeps_data(job, machine, draw(ANY_METER), draw(FAILED_ATTEMPTS))
 
 
 def healthy_machine_is_powered_off(draw):
     machine = Machine(halts=draw(st.integers(5, 45)))
     world = World(machine, draw(meters("", "no value while off")))
-    code, message, verdict = world.run(Action.OFF, SSH, METERED)
+    code, message, verdict = world.run(PowerAction.OFF, SSH, METERED)
     assert (code, world.relay_on, world.lost_data, verdict) == (ExitCode.DONE, False, False, VERIFIED), message
 
 
 def healthy_machine_is_powered_on(draw):
     relay_on = draw(st.booleans())
     world = World(OFF, draw(meters("", "no value while off")), relay_on)
-    code, message, verdict = world.run(Action.ON, METERED, verified=relay_on)
+    code, message, verdict = world.run(PowerAction.ON, METERED, verified=relay_on)
     assert message.startswith("on: "), message
     assert (code, verdict) == (ExitCode.DONE, MeterVerdict() if relay_on else VERIFIED)
     assert world.uptime(world.now) is not None
@@ -193,7 +193,7 @@ def test_property_fails_if_the_rule_is_weakened(monkeypatch, name):
 )
 def test_shutdown_explains_why_the_relay_stays_on(machine, meter, verified, explanation, verdict):
     world = World(machine, meter)
-    code, message, reported = world.run(Action.OFF, SSH, METERED, verified=verified)
+    code, message, reported = world.run(PowerAction.OFF, SSH, METERED, verified=verified)
     assert explanation in message
     assert (world.cuts, reported) == ([], verdict)
     assert code is not ExitCode.DONE
@@ -201,17 +201,17 @@ def test_shutdown_explains_why_the_relay_stays_on(machine, meter, verified, expl
 
 def test_first_startup_behind_a_closed_relay_names_a_fix_that_works():
     world = World(OFF)
-    code, message, _ = world.run(Action.ON, METERED)
+    code, message, _ = world.run(PowerAction.ON, METERED)
     assert (code, world.cuts) == (ExitCode.REJECTED, [])
     assert "turn its outlet off once" in message
-    assert "turn its outlet off once" in world.run(Action.QUERY, METERED)[1]
+    assert "turn its outlet off once" in world.run(PowerAction.QUERY, METERED)[1]
     world.switch(on=False)
-    code, _, verdict = world.run(Action.ON, METERED)
+    code, _, verdict = world.run(PowerAction.ON, METERED)
     assert (code, verdict) == (ExitCode.DONE, VERIFIED)
 
 
 def test_startup_withdraws_the_record_of_a_meter_that_misses_a_running_machine():
-    code, message, verdict = World(meter=STUCK).run(Action.ON, METERED, verified=True)
+    code, message, verdict = World(meter=STUCK).run(PowerAction.ON, METERED, verified=True)
     assert (code, verdict) == (ExitCode.DONE, UNRELIABLE)
     assert "already on" in message
 
@@ -220,19 +220,19 @@ def test_startup_does_not_cycle_a_machine_that_refuses_connections():
     world = World(HANGS_WITH_NETWORK, STUCK)
     world.shut_down()
     world.wait(10)
-    assert world.run(Action.ON, METERED, verified=True)[2] == UNRELIABLE
+    assert world.run(PowerAction.ON, METERED, verified=True)[2] == UNRELIABLE
     assert world.cuts == []
 
 
 def test_startup_succeeds_if_the_machine_boots_although_its_meter_is_stuck():
     world = World(OFF, Meter("stuck", value=3), relay_on=False)
-    assert world.run(Action.ON, METERED, verified=True)[::2] == (ExitCode.DONE, UNRELIABLE)
+    assert world.run(PowerAction.ON, METERED, verified=True)[::2] == (ExitCode.DONE, UNRELIABLE)
 
 
 def test_shutdown_after_a_failed_startup_does_not_trust_a_meter_that_stayed_at_zero():
     world = World(replace(OFF, reachable=False), STUCK, relay_on=False)
-    code, _, verdict = world.run(Action.ON, METERED, verified=True)
-    world.run(Action.OFF, SSH, METERED, verified=not verdict.unreliable)
+    code, _, verdict = world.run(PowerAction.ON, METERED, verified=True)
+    world.run(PowerAction.OFF, SSH, METERED, verified=not verdict.unreliable)
     assert (code, world.cuts) == (ExitCode.UNCONFIRMED, [])
 
 
@@ -240,19 +240,19 @@ def test_shutdown_after_a_failed_startup_does_not_trust_a_meter_that_stayed_at_z
     ("meter", "code", "verdict"), [(Meter(), ExitCode.DONE, VERIFIED), (STUCK, ExitCode.SETTING, UNRELIABLE)]
 )
 def test_probe_of_a_running_machine_judges_its_meter(meter, code, verdict):
-    assert World(meter=meter).run(Action.QUERY, SSH, METERED)[::2] == (code, verdict)
+    assert World(meter=meter).run(PowerAction.QUERY, SSH, METERED)[::2] == (code, verdict)
 
 
 def test_meter_that_reports_a_load_on_an_open_relay_loses_its_record():
     world = World(OFF, Meter("stuck", since=32, value=60))
-    code, message, verdict = world.run(Action.OFF, METERED, verified=True)
+    code, message, verdict = world.run(PowerAction.OFF, METERED, verified=True)
     assert (code, verdict) == (ExitCode.UNCONFIRMED, UNRELIABLE), message
 
 
 def test_second_job_finishes_a_shutdown_that_was_too_slow_for_the_sensor():
     world = World(Machine(halts=70), Meter(interval=120, phase=0.55))
-    assert world.run(Action.OFF, SSH, METERED)[::2] == (ExitCode.UNCONFIRMED, VERIFIED)
-    assert world.run(Action.OFF, SSH, METERED, verified=True)[0] is ExitCode.DONE
+    assert world.run(PowerAction.OFF, SSH, METERED)[::2] == (ExitCode.UNCONFIRMED, VERIFIED)
+    assert world.run(PowerAction.OFF, SSH, METERED, verified=True)[0] is ExitCode.DONE
     assert not world.relay_on
 
 
@@ -260,26 +260,26 @@ def test_second_job_finishes_a_shutdown_that_was_too_slow_for_the_sensor():
 @pytest.mark.parametrize("machine", [HANGS_SILENTLY, HANGS_WITH_NETWORK, UNREACHABLE])
 def test_permission_removes_power_from_a_hung_or_unreachable_machine_after_a_minute(machine, last_step):
     world = World(machine)
-    assert world.run(Action.OFF, SSH, last_step)[0] is ExitCode.DONE
+    assert world.run(PowerAction.OFF, SSH, last_step)[0] is ExitCode.DONE
     assert world.cuts[0] >= 60
 
 
 def test_power_stays_on_if_the_job_is_too_short_for_the_operating_system_to_finish():
     world = World()
-    assert "Increase timeoutSeconds" in world.run(Action.OFF, SSH, CUT_RUNNING, timeout=60)[1]
+    assert "Increase timeoutSeconds" in world.run(PowerAction.OFF, SSH, CUT_RUNNING, timeout=60)[1]
     assert world.cuts == []
 
 
 def test_long_wait_after_a_hung_step_leaves_time_for_the_relay():
     world = World(HANGS_WITH_NETWORK)
-    assert world.run(Action.OFF, replace(SSH, then_wait=120), CUT_RUNNING)[0] is ExitCode.DONE
+    assert world.run(PowerAction.OFF, replace(SSH, then_wait=120), CUT_RUNNING)[0] is ExitCode.DONE
     assert world.now < 290
 
 
 def test_report_that_became_old_during_the_connection_attempts_does_not_count(monkeypatch):
     world = World(OFF, Meter(interval=120))
     monkeypatch.setattr(evidence, "_answers", lambda *_, **__: world.wait(14.9))
-    world.run(Action.ON, METERED, verified=True)
+    world.run(PowerAction.ON, METERED, verified=True)
     assert all(at % 120 <= evidence.FRESH_AGE for at in world.cuts)
 
 
@@ -310,5 +310,5 @@ def test_repeated_report_is_one_reading_even_if_its_age_never_grows():
 def test_record_applies_only_to_the_same_device_meter_and_threshold(change, is_same_meter):
     step = replace(METERED, settings={**METERED.settings, **change})
     world = World(OFF)
-    world.run(Action.ON, step, verified=True)
+    world.run(PowerAction.ON, step, verified=True)
     assert bool(world.cuts) == is_same_meter

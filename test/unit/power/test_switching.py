@@ -20,7 +20,7 @@ from homelab_autoscaler.power.driver import (
     UnreachableError,
 )
 from homelab_autoscaler.power.evidence import Evidence, ForceOffPolicy
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.switching import PowerSwitcher
 
 DEADLINE = 290.0
@@ -281,7 +281,7 @@ def test_hanging_step_leaves_the_next_step_enough_time_to_force_power_off(device
     driver_type.model = GracefulShutdownSettings
     monkeypatch.setattr(run, "driver_class", lambda *_: driver_type)
     steps = (DriverStep("ssh", {}), DriverStep("redfish", {"hardAfterSeconds": 120}))
-    code, _ = run.execute_request(PowerRequest(Action.OFF, steps, timeout=300), device.context)
+    code, _ = run.execute_request(PowerRequest(PowerAction.OFF, steps, timeout=300), device.context)
     assert code is ExitCode.DONE
     assert device.commands() == ["off", "off", "force_off"]
 

@@ -22,7 +22,7 @@ from homelab_autoscaler.power.driver import (
     StoppedError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.request import NOTHING_SENT_CODES, Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import NOTHING_SENT_CODES, DriverStep, PowerAction, PowerRequest
 
 ON, OFF = DeviceState.ON, DeviceState.OFF
 RESULT_OF = {DeviceState.POWERING_ON: ON, DeviceState.POWERING_OFF: OFF}
@@ -41,7 +41,7 @@ class Script:
         commands: For each command, whether it is executed, and the error that it ends with.
     """
 
-    action: Action
+    action: PowerAction
     state: DeviceState
     transition: float
     shows_transitions: bool
@@ -148,7 +148,7 @@ def scripts(**changes):
     outcomes = [(True, None), (False, ConnectError)]
     outcomes += [(is_executed, error) for error in UNKNOWN_RESULTS + REFUSALS for is_executed in (False, True)]
     fields = {
-        "action": st.sampled_from([Action.ON, Action.OFF]),
+        "action": st.sampled_from([PowerAction.ON, PowerAction.OFF]),
         "state": st.sampled_from([ON, OFF, DeviceState.PAUSED, *RESULT_OF]),
         "transition": st.sampled_from([0, 2, 40, math.inf]),
         "shows_transitions": st.booleans(),
@@ -185,7 +185,7 @@ def check_safety(script):
     shutdowns += [0] if script.state is DeviceState.POWERING_OFF else []
     for name, time, _ in device.executed:
         if name == "force":
-            assert script.action is Action.OFF
+            assert script.action is PowerAction.OFF
             assert time >= min(shutdowns) + script.hard_after
 
 
@@ -204,7 +204,7 @@ WORKING = scripts(**TEMPORARY_FAULTS, transition=st.sampled_from([0, 2, 40]))
 HUNG = scripts(
     **TEMPORARY_FAULTS,
     transition=st.just(math.inf),
-    action=st.just(Action.OFF),
+    action=st.just(PowerAction.OFF),
     state=st.sampled_from([ON, DeviceState.POWERING_OFF]),
     hard_after=st.just(30),
 )

@@ -10,7 +10,7 @@ import pytest
 
 from homelab_autoscaler.power.driver import DriverContext, ExitCode, SettingError, StoppedError
 from homelab_autoscaler.power.drivers.wake_on_lan import PACKET_COUNT, WakeRoute, WakeTarget, magic_packet, routes_to
-from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.run import execute_request
 from homelab_autoscaler.power.transport.network import NetworkInterface, external_interfaces, list_interfaces
 
@@ -69,7 +69,7 @@ def wake(card, clock=None, secrets=(), **settings):
     """Run a Wake-on-LAN request against `card`. Return the exit code, the message and the driver context."""
     target = {"mac": MAC, "broadcast": "127.0.0.1", "port": card.getsockname()[1], **settings}
     context = DriverContext(secrets, clock or VirtualClock())
-    return *execute_request(PowerRequest(Action.ON, (DriverStep("wakeOnLan", target),), 300), context), context
+    return *execute_request(PowerRequest(PowerAction.ON, (DriverStep("wakeOnLan", target),), 300), context), context
 
 
 def received_packets(card):
@@ -199,7 +199,7 @@ def test_only_the_subnet_of_the_last_address_is_used_on_an_interface_with_severa
 def test_probe_reports_why_no_mac_address_was_found(address, message, seconds):
     context = DriverContext((), VirtualClock())
     code, text = execute_request(
-        PowerRequest(Action.QUERY, (DriverStep("wakeOnLan", {"mac": MAC, "lastAddress": address}),), 60), context
+        PowerRequest(PowerAction.QUERY, (DriverStep("wakeOnLan", {"mac": MAC, "lastAddress": address}),), 60), context
     )
     assert (code, context.command_sent, context.clock.now) == (ExitCode.DONE, False, seconds)
     assert message in text
@@ -210,7 +210,7 @@ def test_transcript_shows_the_interfaces_and_where_a_packet_would_go(card):
     context.transcript.start(log)
     port = card.getsockname()[1]
     step = DriverStep("wakeOnLan", {"mac": MAC, "interface": "lo", "port": port, "listInterfaces": True})
-    assert execute_request(PowerRequest(Action.QUERY, (step,), 60), context)[0] is ExitCode.DONE
+    assert execute_request(PowerRequest(PowerAction.QUERY, (step,), 60), context)[0] is ExitCode.DONE
     assert '* interface lo {kind: "", up: true, external: false, addresses: ["127.0.0.1/8"' in log.getvalue()
     assert f"* would send to 127.255.255.255 port {port} through lo" in log.getvalue()
     assert received_packets(card) == []

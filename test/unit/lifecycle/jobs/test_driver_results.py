@@ -11,7 +11,7 @@ from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.request import Action, DriverStep
+from homelab_autoscaler.power.request import DriverStep, PowerAction
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 
@@ -35,7 +35,7 @@ def test_exit_code_shows_whether_command_was_sent(code, sent_nothing, unreachabl
 
 
 def test_only_confirmed_result_reports_power_state():
-    assert DriverExit(0, "on: redfish: the machine powered on").reported_power is Action.ON
+    assert DriverExit(0, "on: redfish: the machine powered on").reported_power is PowerAction.ON
     assert DriverExit(0, "done: wakeOnLan: was told to go on").reported_power is None
     assert DriverExit(14, "on: something").reported_power is None
 

@@ -17,7 +17,7 @@ from homelab_autoscaler.lifecycle.jobs.command import (
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command as power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job, shutdown_job_name, startup_job_name
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import PowerAction
 
 POD = MinimalPodSpec.model_validate(
     {
@@ -236,7 +236,9 @@ def placement(zone):
     return {"nodeSelector": {"zone": zone}, "tolerations": [{"key": zone, "operator": "Exists"}]}
 
 
-@pytest.mark.parametrize(("action", "order"), [(Action.ON, ("power", "after")), (Action.OFF, ("before", "power"))])
+@pytest.mark.parametrize(
+    ("action", "order"), [(PowerAction.ON, ("power", "after")), (PowerAction.OFF, ("before", "power"))]
+)
 def test_driver_and_hook_run_in_order_with_their_own_read_only_volumes(make, action, order):
     slot = slot_with_drivers(make, startup={**BMC, "after": HOOK}, shutdown={**BMC, "before": HOOK})
     job = build_job(
@@ -246,7 +248,7 @@ def test_driver_and_hook_run_in_order_with_their_own_read_only_volumes(make, act
     (first,), (second,) = pod["initContainers"], pod["containers"]
     assert (first["name"], second["name"]) == order
     assert pod["priorityClassName"] == "high"
-    driver, hook = (first, second) if action is Action.ON else (second, first)
+    driver, hook = (first, second) if action is PowerAction.ON else (second, first)
     assert pod["volumes"] == [
         {"name": "power-secrets-0", "configMap": {"name": "c"}},
         {"name": "power-secrets-1", "secret": {"secretName": "bmc", "defaultMode": 0o444}},
@@ -264,8 +266,8 @@ def test_each_driver_job_uses_the_placement_and_devices_of_its_direction(make):
         make, startup={**WAKE, **placement("a")}, shutdown={"sequence": sequence, **placement("b")}
     )
     for found, zone, steps in (
-        (power_command(slot, Action.ON, "i"), "a", [("wakeOnLan", 0)]),
-        (power_command(slot, Action.OFF, "i"), "b", [("ssh", 30), ("redfish", 5)]),
+        (power_command(slot, PowerAction.ON, "i"), "a", [("wakeOnLan", 0)]),
+        (power_command(slot, PowerAction.OFF, "i"), "b", [("ssh", 30), ("redfish", 5)]),
         (build_power_probe_command(slot, "i"), "b", [("redfish", 0)]),
         (build_access_check_command(slot, "i"), "b", [("wakeOnLan", 0), ("ssh", 0), ("redfish", 0)]),
         (build_mac_lookup_command(slot, "i"), "a", [("wakeOnLan", 0)]),
@@ -284,7 +286,7 @@ def test_digest_changes_with_the_script_the_device_and_the_hook(make):
         make.slot(),
         *(slot_with_drivers(make, startup=on, shutdown=SSH) for on in (BMC, other, {**BMC, "after": HOOK})),
     ]
-    digests = {power_command(slot, Action.ON, "i").digest() for slot in slots}
+    digests = {power_command(slot, PowerAction.ON, "i").digest() for slot in slots}
     assert len(digests | {PowerCommand(POD).digest()}) == 5
 
 

@@ -7,7 +7,7 @@ from homelab_api.core import CoreNode
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command, lan_of_node
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
 from homelab_autoscaler.lifecycle.startup.readiness import _identity_changes
-from homelab_autoscaler.power.request import Action, PowerRequest
+from homelab_autoscaler.power.request import PowerAction, PowerRequest
 
 MAC = "52:54:00:12:34:56"
 
@@ -25,7 +25,7 @@ def make_wol_slot(make):
     return build
 
 
-def build_pod_spec(slot, action=Action.ON, lans=()):
+def build_pod_spec(slot, action=PowerAction.ON, lans=()):
     job = build_job(
         "j", "startup", slot, None, build_power_command(slot, action, "manager:1"), JobOptions(lans=lambda: lans)
     )
@@ -42,7 +42,7 @@ NO_POOL = {(names.LABEL_GROUP, "DoesNotExist"), (names.LABEL_NAMESPACE, "DoesNot
 
 def test_only_wake_on_lan_job_uses_host_network(make_wol_slot):
     assert build_pod_spec(make_wol_slot())["hostNetwork"] is True
-    assert "hostNetwork" not in build_pod_spec(make_wol_slot(), Action.OFF)
+    assert "hostNetwork" not in build_pod_spec(make_wol_slot(), PowerAction.OFF)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_only_wake_on_lan_job_uses_host_network(make_wol_slot):
 )
 def test_job_requires_lan_label_if_any_node_has_it(make_wol_slot, wake_settings, lans, expected):
     assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), lans=lans)) == expected
-    assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), Action.OFF, lans)) == NO_POOL
+    assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), PowerAction.OFF, lans)) == NO_POOL
 
 
 def test_pool_node_is_never_used_to_send_wake_packets():
@@ -73,7 +73,7 @@ def test_wake_request_includes_last_known_node_address(make_wol_slot):
     recorded = _identity_changes(make_wol_slot(), node)
     assert recorded == {names.ANNOTATION_LAST_ADDRESS: "10.0.0.31"}
     assert _identity_changes(make_wol_slot(recorded), node) == {}
-    request = build_power_command(make_wol_slot(recorded), Action.ON, "manager:1").request
+    request = build_power_command(make_wol_slot(recorded), PowerAction.ON, "manager:1").request
     assert request.steps[0].settings == {"mac": MAC, "lastAddress": "10.0.0.31"}
     assert PowerRequest.from_json(request.to_json()) == request
 
