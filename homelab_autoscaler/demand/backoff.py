@@ -17,6 +17,7 @@ from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
@@ -122,14 +123,15 @@ class WakeRecord:
         """Return the backoffs that delay a boot now."""
         return {key: entry for key, entry in self.backoffs.items() if now < entry.until}
 
-    def why_excluded(self, pod: PodSummary, now: datetime) -> str:
-        """Return why the machine is not woken for the pod now, as the rest of a sentence about the machine, or ""."""
+    def why_excluded(self, pod: PodSummary, now: datetime) -> Rejection | None:
+        """Return why the machine is not woken for the pod now, or None."""
         causes = {template_key(pod): "pods like this one", _namespace_key(pod.namespace): "pods of this namespace"}
         found = [(entry.until, cause) for key, cause in causes.items() if (entry := self.backoffs.get(key))]
         until, cause = max(found, default=(now, ""))
         if until <= now:
-            return ""
-        return f"is in backoff until {format_time(until)}, because it was woken for {cause} that failed or did not run"
+            return None
+        because = f"it was woken for {cause} that failed or did not run"
+        return Rejection(RejectionCause.BACKOFF, f"is in backoff until {format_time(until)}, because {because}")
 
 
 def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeRecord:

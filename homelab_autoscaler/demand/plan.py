@@ -26,6 +26,7 @@ from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, expected_room
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -46,7 +47,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.settings import Settings
 
-_ALREADY_ON: Final = "is already on, but the scheduler has not placed the pod there"
+_ALREADY_ON: Final = Rejection(
+    RejectionCause.ALREADY_ON, "is already on, but the scheduler has not placed the pod there"
+)
 _MISCONFIGURED: Final = "has an invalid slot"
 _OBSTACLE_TEXTS: Final = {
     ObstacleKind.CLAIMED: "is shutting down",
@@ -98,22 +101,22 @@ class PodVerdict:
     Attributes:
         message: The verdict as a sentence about the pod, without a final period.
         slot: The machine that is or will be powered on for the pod, or None.
-        machines: For each other machine, why it is not chosen, as the rest of a sentence about the machine.
+        machines: For each other machine, why it is not chosen.
     """
 
     message: str
     slot: Node | None = None
-    machines: dict[str, str] = field(default_factory=dict)
+    machines: dict[str, Rejection] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
 class _Candidate:
-    """A slot and its state. `claim` requests its machine, if any. `obstacle` is why it cannot be claimed, or empty."""
+    """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed."""
 
     slot: Node
     group: Group
     claim: NodeClaim | None
-    obstacle: str
+    obstacle: Rejection | None
     rank: SlotRank
 
 
@@ -239,7 +242,7 @@ class WakePlanner:
 
     def _pending_pod(self, pod: PodSummary) -> PendingPod:
         reasons = ((name, record.why_excluded(pod, self._now)) for name, record in self._backed_off.items())
-        return PendingPod(pod, self._view.storage.needs_of(pod), {name: text for name, text in reasons if text})
+        return PendingPod(pod, self._view.storage.needs_of(pod), {name: why for name, why in reasons if why})
 
     @cached_property
     def _choice(self) -> Choice:
@@ -285,22 +288,23 @@ class WakePlanner:
             return replace(machine, cost=self._cost(entry), obstacle=entry.obstacle)
         return replace(machine, is_requested=True, obstacle=self._why_no_room(entry.claim, entry.group, node))
 
-    def _why_no_room(self, claim: NodeClaim, group: Group, node: CoreNode | None) -> str:
-        """Return why pending pods should not wait for a machine that is already requested, or ""."""
+    def _why_no_room(self, claim: NodeClaim, group: Group, node: CoreNode | None) -> Rejection | None:
+        """Return why pending pods should not wait for a machine that is already requested, or None."""
         if not claim.committed and observed_power(node) is not PowerState.ON:
             if cut := find_power_cut(group):
-                return f"is unavailable, because {cut.message}"
+                return _unavailable(f"is unavailable, because {cut.message}")
             if reason := self._why_frozen(group):
                 return reason
         if claim.phase is not ClaimPhase.READY:
             if source_of(claim).never_powers_on:
-                return "is waiting to be powered on manually"
-            return "is cordoned" if node and has_foreign_cordon(node) and observed_power(node) is PowerState.ON else ""
+                return _unavailable("is waiting to be powered on manually")
+            is_cordoned = node is not None and has_foreign_cordon(node) and observed_power(node) is PowerState.ON
+            return _unavailable("is cordoned") if is_cordoned else None
         if observed_power(node) is not PowerState.ON:
-            return "is not responding"
+            return _unavailable("is not responding")
         until = settled_at(claim, self._settings)
         self._recheck(until)
-        return "" if until is not None and self._now < until else _ALREADY_ON
+        return None if until is not None and self._now < until else _ALREADY_ON
 
     def _cost(self, entry: _Candidate) -> Decimal:
         if not entry.rank.must_boot:
@@ -328,39 +332,46 @@ class WakePlanner:
         until, is_on = return_grace_end(inputs.slot), observed_power(inputs.node) is PowerState.ON
         return is_on and until is not None and self._now < until and not any(claim.active for claim in inputs.claims)
 
-    def _find_obstacle(self, inputs: AvailabilityInput, group: Group, *, is_running: bool) -> str:
-        """Return why the slot cannot be claimed now, as the rest of a sentence about its machine, or ""."""
+    def _find_obstacle(self, inputs: AvailabilityInput, group: Group, *, is_running: bool) -> Rejection | None:
+        """Return why the slot cannot be claimed now, or None."""
         slot, now = inputs.slot, self._now
         if group.spec.wake_on_demand is None:
-            return "is in a pool without spec.wakeOnDemand"
+            return Rejection(RejectionCause.NO_WAKE_ON_DEMAND, "is in a pool without spec.wakeOnDemand")
         if group.deleting:
-            return "is in a pool that is being deleted"
+            return _unavailable("is in a pool that is being deleted")
         if not inputs.reclaimed and (reason := self._why_frozen(group)):
             return reason
         for obstacle in find_obstacles(inputs, now, self._settings):
             if not (is_running and obstacle.kind in IGNORED_IN_TAKEOVER):
                 self._recheck(exhaustion_ends_at(slot, now, self._settings))
-                return _OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}")
+                return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
         return self._find_wait(slot, is_running=is_running)
 
-    def _why_frozen(self, group: Group) -> str:
+    def _why_frozen(self, group: Group) -> Rejection | None:
         freeze = find_active_freeze(group, self._now)
         self._recheck(freeze.until if freeze else None)
-        return "is in a frozen pool" if freeze else ""
+        return Rejection(RejectionCause.FROZEN, "is in a frozen pool") if freeze else None
 
-    def _find_wait(self, slot: Node, *, is_running: bool) -> str:
-        """Return why a free slot has to wait for its schedule or after a failure, or ""."""
+    def _find_wait(self, slot: Node, *, is_running: bool) -> Rejection | None:
+        """Return why a free slot has to wait for its schedule or after a failure, or None."""
         now = self._now
         if closed := self._schedules.find_closed(self._view.schedules_of(slot), now):
             self._recheck(closed.until)
-            return "is blocked by its kill switch" if closed.kill_switch else "is outside the windows of its schedule"
+            return _unavailable(
+                "is blocked by its kill switch" if closed.kill_switch else "is outside the windows of its schedule"
+            )
         last = slot.status.last_claim
         if last is not None and last.phase is ClaimPhase.FAILED and last.finished_at is not None and not is_running:
             retry_at = last.finished_at + creation_backoff(last.attempt)
             if last.finished_at <= now < retry_at:
                 self._recheck(retry_at)
-                return f"has just failed, and is not tried again before {format_time(retry_at.replace(microsecond=0))}"
-        return ""
+                retry_time = format_time(retry_at.replace(microsecond=0))
+                return _unavailable(f"has just failed, and is not tried again before {retry_time}")
+        return None
+
+
+def _unavailable(message: str) -> Rejection:
+    return Rejection(RejectionCause.UNAVAILABLE, message)
 
 
 def _can_cancel(claim: NodeClaim) -> bool:

@@ -12,6 +12,7 @@ from homelab_api.meta import abbreviate
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.index import RoomIndex, group_nodes, members, union
 from homelab_autoscaler.demand.pod_fit.packing import Item, Packer
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -32,12 +33,12 @@ class PendingPod:
     Attributes:
         pod: The pod.
         needs: Its needs, from `Storage.needs_of`.
-        excluded: The slots that it must not use, each with the rest of a sentence that says why.
+        excluded: The slots that it must not use, each with the reason.
     """
 
     pod: PodSummary
     needs: Needs
-    excluded: Mapping[str, str] = field(default_factory=dict)
+    excluded: Mapping[str, Rejection] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -56,7 +57,7 @@ class Choice:
     placed: dict[str, str] = field(default_factory=dict)
     unplaced: dict[str, str] = field(default_factory=dict)
     pinned: dict[str, str] = field(default_factory=dict)
-    rejected: dict[str, str] = field(default_factory=dict)
+    rejected: dict[str, Rejection] = field(default_factory=dict)
 
 
 def choose_machines(
@@ -158,24 +159,24 @@ class _Fleet:
         fitting, selected = self._fitting(entry.needs) & allowed, self.index.selected(entry.needs.rules) & allowed
         groups = (item.candidates, fitting & ~item.candidates, selected & ~fitting, allowed & ~selected)
         positions = list(islice(chain.from_iterable(map(members, groups)), _MAX_LISTED_MACHINES))
-        reasons = [f"{self.machines[i].name} {self.why_not(entry, item, i, packing)}" for i in positions]
+        reasons = [f"{self.machines[i].name} {self.why_not(entry, item, i, packing).message}" for i in positions]
         unlisted = allowed.bit_count() - len(positions)
         return "; ".join([*reasons, *([f"{unlisted} more cannot take the pod either"] if unlisted else [])])
 
-    def why_not(self, entry: PendingPod, item: Item, position: int, packing: Packing) -> str:
+    def why_not(self, entry: PendingPod, item: Item, position: int, packing: Packing) -> Rejection:
         """Return why the pod is not placed on a machine."""
         machine = self.machines[position]
         if not self._annotated(entry.pod) >> position & 1:
-            return "is excluded by the pod's annotation"
-        if reason := why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name):
-            return reason
+            return Rejection(RejectionCause.ANNOTATION, "is excluded by the pod's annotation")
+        if rejection := why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name):
+            return rejection
         if item in packing.machine_of:
-            return "is not needed, because another machine takes the pod"
+            return Rejection(RejectionCause.OTHER_PLACEMENT, "is not needed, because another machine takes the pod")
         if position in packing.rooms:
-            return "is needed for other pending pods"
+            return Rejection(RejectionCause.OTHER_PLACEMENT, "is needed for other pending pods")
         if machine.pinned_only and self.tied_machine(entry) is None:
-            return "wakes only for pods that are tied to it"
-        return f'is in pool "{machine.pool}", which has reached its maxSize'
+            return Rejection(RejectionCause.PINNED_ONLY, "wakes only for pods that are tied to it")
+        return Rejection(RejectionCause.MAX_SIZE, f'is in pool "{machine.pool}", which has reached its maxSize')
 
     def _annotated(self, pod: PodSummary) -> NodeSet:
         """Return the machines that the pod's annotations allow."""

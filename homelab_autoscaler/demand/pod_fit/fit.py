@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.demand.pod_fit.needs import UsedPorts
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME, matches
 
 if TYPE_CHECKING:
@@ -57,18 +58,17 @@ class Room:
         return replace(self, free=free, host_ports=self.host_ports.including(ports))
 
 
-def why_unfit(needs: Needs, room: Room) -> str:
-    """Return why the scheduler certainly rejects the node, or "" if the pod may fit.
-
-    Unless it is `needs.problem`, the text continues a sentence about the node, such as "has too little free cpu".
-    """
-    return needs.problem or _why_excluded(needs, room) or why_full(needs, room)
+def why_unfit(needs: Needs, room: Room) -> Rejection | None:
+    """Return why the scheduler certainly rejects the node, or None if the pod may fit."""
+    if needs.problem:
+        return Rejection(RejectionCause.POD_PROBLEM, needs.problem)
+    return _why_excluded(needs, room) or why_full(needs, room)
 
 
 def why_uncertain(needs: Needs, labels: Mapping[str, str], room: Room) -> str:
     """Return why the scheduler may reject the node for a pod with these labels, or "" if the pod certainly fits."""
-    if reason := why_unfit(needs, room):
-        return reason
+    if rejection := why_unfit(needs, room):
+        return rejection.message
     if needs.unmodelled:
         return f"may not satisfy {needs.unmodelled}"
     if room.has_unreadable_pod:
@@ -78,27 +78,29 @@ def why_uncertain(needs: Needs, labels: Mapping[str, str], room: Room) -> str:
     return ""
 
 
-def _why_excluded(needs: Needs, room: Room) -> str:
-    """Return why the pod cannot run on the node even if the node is empty, apart from its resources. Or return ""."""
+def _why_excluded(needs: Needs, room: Room) -> Rejection | None:
+    """Return why the pod cannot run on the node even if the node is empty, apart from its resources, or None."""
     for rule in needs.rules:
         if not any(matches(term, room.labels) for term in rule.terms):
-            return rule.reason
+            return rule.rejection
     for taint in room.taints:
         if not any(toleration.tolerates(taint) for toleration in needs.tolerations):
-            return f"has the taint {taint.key}, which the pod does not tolerate"
-    return ""
+            return Rejection(RejectionCause.TAINT, f"has the taint {taint.key}, which the pod does not tolerate")
+    return None
 
 
-def why_full(needs: Needs, room: Room) -> str:
-    """Return which resource or host port the node lacks for the pod, or ""."""
+def why_full(needs: Needs, room: Room) -> Rejection | None:
+    """Return which resource or host port the node lacks for the pod, or None."""
     for resource, amount in needs.requests:
         if resource not in room.free:
-            is_always_present = resource in {"cpu", "memory"}
-            advice = ": set spec.nodeCapacity on its slot" if is_always_present else ""
-            return f"has {'an unknown amount of' if is_always_present else 'no'} {resource}{advice}"
+            if resource not in {"cpu", "memory"}:
+                return Rejection(RejectionCause.MISSING_RESOURCE, f"has no {resource}")
+            message = f"has an unknown amount of {resource}: set spec.nodeCapacity on its slot"
+            return Rejection(RejectionCause.UNKNOWN_CAPACITY, message)
         if amount > room.free[resource]:
-            return "has too many pods" if resource == "pods" else f"has too little free {resource}"
+            message = "has too many pods" if resource == "pods" else f"has too little free {resource}"
+            return Rejection(RejectionCause.TOO_SMALL, message)
     for port in needs.host_ports:
         if room.host_ports.conflicts_with(port):
-            return f"already uses host port {port.port}"
-    return ""
+            return Rejection(RejectionCause.HOST_PORT, f"already uses host port {port.port}")
+    return None

@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.quantity import parse_quantity
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Term, equal_labels, label_term, node_terms
 
 if TYPE_CHECKING:
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
     from homelab_api.core.storage import Resources
 
 _ALL_ADDRESSES: Final = "0.0.0.0"  # noqa: S104 - only compared
+_SELECTOR_MISMATCH: Final = Rejection(RejectionCause.LABELS, "does not match the pod's node selector")
+_AFFINITY_MISMATCH: Final = Rejection(RejectionCause.LABELS, "does not match the pod's node affinity")
 
 
 class TaintToleration(NamedTuple):
@@ -100,9 +103,9 @@ def read_needs(spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
     """
     rules = []
     if spec.node_selector:
-        rules.append(NodeRule("does not match the pod's node selector", (equal_labels(spec.node_selector),)))
+        rules.append(NodeRule(_SELECTOR_MISMATCH, (equal_labels(spec.node_selector),)))
     if (affinity := spec.affinity.node_affinity.required) is not None:
-        rules.append(NodeRule("does not match the pod's node affinity", node_terms(affinity.node_selector_terms)))
+        rules.append(NodeRule(_AFFINITY_MISMATCH, node_terms(affinity.node_selector_terms)))
     running = (*spec.containers, *filter(_is_sidecar, spec.init_containers))
     return Needs(
         requests=_pod_requests(spec, status),

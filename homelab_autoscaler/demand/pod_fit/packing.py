@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.index import NodeSet, RoomIndex
     from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
+    from homelab_autoscaler.demand.pod_fit.rejection import Rejection
 
 _MAX_REPACKS: Final = 4
 _MAX_SETS: Final = 5000
@@ -43,7 +44,7 @@ class MachineOption:
         cost: The cost of choosing it, which is its hourly rate plus any penalty.
         is_requested: Whether it is already on or booting, so that using it costs nothing.
         pinned_only: Whether it may be woken only for a pod that is tied to it.
-        obstacle: Why it cannot be used now, as the rest of a sentence such as "is reclaimed". Usually empty.
+        obstacle: Why it cannot be used now, or None.
     """
 
     name: str
@@ -52,7 +53,7 @@ class MachineOption:
     cost: Decimal = Decimal(0)
     is_requested: bool = False
     pinned_only: bool = False
-    obstacle: str = ""
+    obstacle: Rejection | None = None
 
 
 @dataclass(frozen=True, slots=True, eq=False)

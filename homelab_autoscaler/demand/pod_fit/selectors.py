@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core.scheduling import LabelSelector
     from homelab_api.core.storage import NodeSelectorRequirement, NodeSelectorTerm
+    from homelab_autoscaler.demand.pod_fit.rejection import Rejection
 
 NODE_NAME: Final = "field:metadata.name"
 """The key under which a node's name is stored with its labels, for `matchFields`. It is not a valid label key."""
@@ -49,9 +50,9 @@ Term: TypeAlias = tuple[Requirement, ...]
 
 
 class NodeRule(NamedTuple):
-    """Restricts a pod to the nodes that match any of the terms. `reason` explains why another node is rejected."""
+    """Restricts a pod to the nodes that match any of the terms. `rejection` applies to every other node."""
 
-    reason: str
+    rejection: Rejection
     terms: tuple[Term, ...]
 
 

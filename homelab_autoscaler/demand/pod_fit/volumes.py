@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.meta import abbreviate
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.demand.pod_fit.needs import Needs
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME, NodeRule, Requirement, Term, node_terms
 
 if TYPE_CHECKING:
@@ -69,10 +70,10 @@ class Storage:
         storage_class = self._classes.get(_class_name(claim))
         if storage_class is None or storage_class.volume_binding_mode != "WaitForFirstConsumer":
             return Needs(problem="is not bound, and it has no StorageClass that waits for the pod's node")
-        rules = [NodeRule(f'has no volume for PersistentVolumeClaim "{name}"', self._offers(claim, storage_class))]
+        rules = [_volume_rule(f'has no volume for PersistentVolumeClaim "{name}"', self._offers(claim, storage_class))]
         if node := claim.metadata.annotations.get(_SELECTED_NODE):
             reason = f'is not the node that was selected for PersistentVolumeClaim "{name}"'
-            rules.append(NodeRule(reason, ((Requirement(NODE_NAME, "In", (node,)),),)))
+            rules.append(_volume_rule(reason, ((Requirement(NODE_NAME, "In", (node,)),),)))
         return Needs(rules=tuple(rule for rule in rules if () not in rule.terms), unmodelled=_UNBOUND)
 
     def _volume_needs(self, claim: PersistentVolumeClaim) -> Needs:
@@ -92,7 +93,7 @@ class Storage:
         reason = f'cannot use the volume of PersistentVolumeClaim "{claim.name}"'
         all_terms = (_affinity_terms(volume), *_zone_terms(volume))
         return Needs(
-            rules=tuple(NodeRule(reason, terms) for terms in all_terms if terms != _EVERY_NODE),
+            rules=tuple(_volume_rule(reason, terms) for terms in all_terms if terms != _EVERY_NODE),
             unmodelled=next((name for name, is_used in constraints.items() if is_used), ""),
         )
 
@@ -111,6 +112,10 @@ class Storage:
             if _class_name(volume) == storage_class.name and _size(volume.spec.capacity) >= size:
                 terms += _affinity_terms(volume)
         return tuple(dict.fromkeys(terms))
+
+
+def _volume_rule(reason: str, terms: tuple[Term, ...]) -> NodeRule:
+    return NodeRule(Rejection(RejectionCause.VOLUME, reason), terms)
 
 
 def _class_name(obj: PersistentVolume | PersistentVolumeClaim) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
@@ -10,6 +9,7 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node, PowerState
 from homelab_autoscaler.demand.plan import WakePlanner
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.explain.features import pool_conditions
@@ -27,24 +27,24 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.text import CommandBuilder
 
 _FIXES: Final = {
-    "does not match the pod's": "Change the pod, or add the label to nodeLabels of the slot or the Group",
-    "has the taint": "Add a toleration to the pod",
-    "has too (little|many)": "Lower the requests of the pod, or correct spec.nodeCapacity of the slot",
-    r"has no \S+$": "If the machine has this resource, add it to spec.nodeCapacity of the slot",
-    "already uses host port": "Change or remove the pod's hostPort",
-    "(cannot use the|has no) volume|is not the node that": "Use a volume that this machine can reach",
-    "is excluded by the pod's": f"Change the annotation {names.ANNOTATION_WAKE_SLOT} or {names.ANNOTATION_WAKE_POOL}",
-    "wakes only for pods": f"Select the node by {names.LABEL_HOSTNAME}, or set the pool's wakeOnDemand.pods to All",
-    ".* reached its maxSize": "Raise spec.maxSize of the Group",
-    "is in a pool without": "Set spec.wakeOnDemand in the Group",
-    "is in a frozen pool": "Run `homelab-autoscaler unfreeze POOL`",
-    "is in backoff": "Find out why those pods did not run. To skip the wait, claim the machine",
-    "is already on": "Fix what the scheduler reports",
-    "is (outside the windows|blocked by its|unavailable|cordoned|not responding)|has (an invalid|just failed)": (
-        "For the fix, run `{explain}`"
+    RejectionCause.LABELS: "Change the pod, or add the label to nodeLabels of the slot or the Group",
+    RejectionCause.VOLUME: "Use a volume that this machine can reach",
+    RejectionCause.TAINT: "Add a toleration to the pod",
+    RejectionCause.TOO_SMALL: "Lower the requests of the pod, or correct spec.nodeCapacity of the slot",
+    RejectionCause.MISSING_RESOURCE: "If the machine has this resource, add it to spec.nodeCapacity of the slot",
+    RejectionCause.HOST_PORT: "Change or remove the pod's hostPort",
+    RejectionCause.ANNOTATION: f"Change the annotation {names.ANNOTATION_WAKE_SLOT} or {names.ANNOTATION_WAKE_POOL}",
+    RejectionCause.PINNED_ONLY: (
+        f"Select the node by {names.LABEL_HOSTNAME}, or set the pool's wakeOnDemand.pods to All"
     ),
+    RejectionCause.MAX_SIZE: "Raise spec.maxSize of the Group",
+    RejectionCause.NO_WAKE_ON_DEMAND: "Set spec.wakeOnDemand in the Group",
+    RejectionCause.FROZEN: "Run `homelab-autoscaler unfreeze POOL`",
+    RejectionCause.BACKOFF: "Find out why those pods did not run. To skip the wait, claim the machine",
+    RejectionCause.ALREADY_ON: "Fix what the scheduler reports",
+    RejectionCause.UNAVAILABLE: "For the fix, run `{explain}`",
 }
-"""The fix for each reason of the planner, by a regular expression for the start of that reason."""
+"""The other causes need no fix, or their message already contains it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +90,7 @@ def explain_pod(
         name=pod.name,
         summary=_summary(pod, verdict.message),
         machine=slot.name if slot else None,
-        machines=tuple(_verdict(name, reason, commands) for name, reason in sorted(verdict.machines.items())),
+        machines=tuple(_verdict(name, why, commands) for name, why in sorted(verdict.machines.items())),
         conditions=tuple(_conditions(pod, groups)),
         actions=(*actions, _describe_action(pod, commands)),
     )
@@ -124,10 +124,10 @@ def _summary(pod: PodSummary, verdict: str) -> str:
     return sanitize_message(f"Pod {pod.key}: {verdict}.")
 
 
-def _verdict(name: str, reason: str, commands: CommandBuilder) -> MachineVerdict:
-    fix = next((fix for pattern, fix in _FIXES.items() if re.match(pattern, reason)), None)
+def _verdict(name: str, rejection: Rejection, commands: CommandBuilder) -> MachineVerdict:
+    fix = _FIXES.get(rejection.cause)
     explain = commands.own("explain", name.rpartition("/")[2])  # The name can be `namespace/name`.
-    return MachineVerdict(name, sanitize_message(reason), fix and fix.format(explain=explain))
+    return MachineVerdict(name, sanitize_message(rejection.message), fix and fix.format(explain=explain))
 
 
 def _conditions(pod: PodSummary, groups: Sequence[Group]) -> Iterator[Line]:

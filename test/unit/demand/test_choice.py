@@ -13,6 +13,7 @@ from homelab_autoscaler.demand.pod_fit.choice import choose_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.index import RoomIndex, members
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 
 pytestmark = pytest.mark.requirement("FIT-6")
@@ -115,10 +116,14 @@ class TestMessages:
         machines = [
             *(machine(f"other-{number}") for number in range(50)),
             machine("small", 1, labels={"disk": "ssd"}),
-            machine("away", labels={"disk": "ssd"}, obstacle="is reclaimed"),
+            machine("away", labels={"disk": "ssd"}, obstacle=Rejection(RejectionCause.UNAVAILABLE, "is reclaimed")),
             machine("failed", labels={"disk": "ssd"}),
         ]
-        entry = pending(cpu=2, nodeSelector={"disk": "ssd"}, excluded={"failed": "is backing off"})
+        entry = pending(
+            cpu=2,
+            nodeSelector={"disk": "ssd"},
+            excluded={"failed": Rejection(RejectionCause.BACKOFF, "is backing off")},
+        )
         choice = choose_machines([entry], machines, {}, explain="apps/app")
         assert choice.unplaced["apps/app"] == (
             "away is reclaimed; failed is backing off; small has too little free cpu; "

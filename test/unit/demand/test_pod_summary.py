@@ -43,7 +43,7 @@ class TestOddPods:
     )
     def test_pod_that_is_read_in_part_fits_nowhere_and_makes_its_node_uncertain(self, spec, labels):
         odd = received({**spec, "nodeName": "a"}, labels=labels)
-        assert why_unfit(odd.needs, machine("huge", 10**6, "1Ei").room).startswith("the operator cannot read")
+        assert why_unfit(odd.needs, machine("huge", 10**6, "1Ei").room).message.startswith("the operator cannot read")
         node = {"metadata": {"name": "a"}, "status": {"allocatable": {"cpu": "9", "memory": "9Gi", "pods": "9"}}}
         room = current_rooms([CoreNode.from_json(node)], [odd])["a"]
         assert why_uncertain(pod().needs, {}, room) == "runs a pod that the operator cannot read"

@@ -53,7 +53,7 @@ def test_machine_that_was_never_seen_is_described_by_its_configuration(make_slot
 
 def test_pod_does_not_fit_on_a_machine_of_unknown_size(make_slot):
     room = expected_room(make_slot("a"), group(), None)
-    assert why_unfit(pod().needs, room) == "has an unknown amount of cpu: set spec.nodeCapacity on its slot"
+    assert why_unfit(pod().needs, room).message == "has an unknown amount of cpu: set spec.nodeCapacity on its slot"
 
 
 def test_remembered_node_replaces_the_template(make_slot):
@@ -107,4 +107,4 @@ def test_daemon_sets_are_subtracted_once_and_only_where_they_run(make_slot):
     slot = make_slot("a", nodeCapacity={"cpu": "4", "memory": "8Gi"})
     room = expected_room(slot, group(), None, daemon_sets, pods)
     assert (room.free["cpu"], room.free["pods"]) == (2900, 108)
-    assert why_unfit(pod(containers=[{"ports": [{"hostPort": 80}]}]).needs, room) == "already uses host port 80"
+    assert why_unfit(pod(containers=[{"ports": [{"hostPort": 80}]}]).needs, room).message == "already uses host port 80"

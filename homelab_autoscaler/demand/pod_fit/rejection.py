@@ -1,0 +1,44 @@
+"""The reasons why a pod is not placed on a machine."""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import NamedTuple
+
+
+class RejectionCause(Enum):
+    """The kinds of rejection. `explain` suggests a fix for each kind."""
+
+    POD_PROBLEM = auto()
+    """The pod cannot run on any node, for example because its PersistentVolumeClaim is missing."""
+    LABELS = auto()
+    VOLUME = auto()
+    TAINT = auto()
+    TOO_SMALL = auto()
+    MISSING_RESOURCE = auto()
+    UNKNOWN_CAPACITY = auto()
+    HOST_PORT = auto()
+    ANNOTATION = auto()
+    PINNED_ONLY = auto()
+    MAX_SIZE = auto()
+    NO_WAKE_ON_DEMAND = auto()
+    FROZEN = auto()
+    BACKOFF = auto()
+    ALREADY_ON = auto()
+    UNAVAILABLE = auto()
+    """The machine cannot be used for a reason that does not depend on the pod."""
+    OTHER_PLACEMENT = auto()
+    """Another machine takes the pod, or other pods take the machine."""
+
+
+class Rejection(NamedTuple):
+    """Why a pod is not placed on a machine.
+
+    Attributes:
+        cause: The machine-readable reason.
+        message: The rest of a sentence about the machine, such as "has too little free cpu". For `POD_PROBLEM`, it is
+            a whole clause.
+    """
+
+    cause: RejectionCause
+    message: str
