@@ -105,6 +105,17 @@ class SlotSchedules:
         skip_end = schedule.status.skip_until if schedule is not None else None
         return self.requires_machine(schedules, now) and (skip_end is None or now >= skip_end)
 
+    def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
+        """Return the claim with which a schedule requests the machine now, or None."""
+        schedule, now = effective_schedule(snapshot.schedules), snapshot.now
+        if schedule is None or not self.is_claim_due(snapshot.schedules, now):
+            return None
+        state = self._states.get(schedule, now)
+        released = released_at(schedule, snapshot, now)  # The skip may not be in the schedule's status yet.
+        if state.blocking_error or (released is not None and skip_until(state, released, now) is not None):
+            return None
+        return schedule_request(schedule, snapshot)
+
     def next_change_at(self, schedules: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
         """Return when the window next opens or closes, or None if it never does.
 
@@ -141,14 +152,7 @@ class CachedScheduleLookup:
 
     def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
         """Return the claim with which a schedule requests the machine now, or None."""
-        schedule, now = effective_schedule(snapshot.schedules), snapshot.now
-        if schedule is None or not self._slot_schedules.is_claim_due(snapshot.schedules, now):
-            return None
-        state = self._states.get(schedule, now)
-        released = released_at(schedule, snapshot, now)  # The skip may not be in the schedule's status yet.
-        if state.blocking_error or (released is not None and skip_until(state, released, now) is not None):
-            return None
-        return schedule_request(schedule, snapshot)
+        return self._slot_schedules.due_request(snapshot)
 
     def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
         """Return why a schedule releases this claim, or a new one for None. An invalid schedule releases nothing."""

@@ -30,8 +30,6 @@ from homelab_autoscaler.claim.sources import ADOPTION, SCHEDULE, describe_reques
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
 from homelab_autoscaler.demand.idle import is_released_when_idle
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards.shutdown import kept_on, powered_on_by_owner, protected_node
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -42,15 +40,13 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     shed_drain_timeout,
 )
 from homelab_autoscaler.lifecycle.status.display_status import display_status
-from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
+from homelab_autoscaler.views.explain.expiry import describe_expiry
 from homelab_autoscaler.views.explain.features import describe_requesters, pool_conditions, pool_deadlines, pool_outlook
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
@@ -291,8 +287,7 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     if claim is not None and (extended_until := cordon_extension_end(claim, snapshot.node, snapshot.now)):
         yield Deadline(extended_until, "The claim expires even if the node is still cordoned.")
     elif claim is not None and claim.wants_machine and claim.spec.expires_at and not snapshot.unsupported_spec:
-        at_expiry = replace(snapshot, now=max(snapshot.now, claim.spec.expires_at))
-        yield Deadline(claim.spec.expires_at, _describe_expiry(at_expiry, claim.uid, settings))
+        yield Deadline(claim.spec.expires_at, describe_expiry(snapshot, claim, claim.spec.expires_at, settings))
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
     if status is DisplayStatus.DRAINING and drain_start and not snapshot.is_recorded_as_owners:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
@@ -306,17 +301,6 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     backoff_until = exhaustion_ends_at(snapshot.slot, snapshot.now, settings)
     if backoff_until and (claim is None or claim.phase is not ClaimPhase.READY):
         yield Deadline(backoff_until, "The backoff after its failed boots ends, and it is offered for claims again.")
-
-
-def _describe_expiry(at_expiry: SlotSnapshot, claim_uid: str, settings: Settings) -> str:
-    """Return what happens when the claim expires. `at_expiry` is the snapshot with its time advanced to the expiry."""
-    is_scheduled = SlotSchedules(ScheduleStateCache()).is_claim_due(at_expiry.schedules, at_expiry.now)
-    if is_scheduled and not at_expiry.slot.spec.paused:
-        return "The claim expires. The machine stays on, because its schedule requests it then."
-    inputs = GuardInput(Operation.SHUTDOWN_NODE, at_expiry, settings, OperatorState(), claim_uid)
-    if at_expiry.freeze is not None or any(guard(inputs) for guard in (kept_on, protected_node, powered_on_by_owner)):
-        return "The claim expires. The machine stays on while its shutdown is blocked."
-    return "The claim expires, and the machine is drained and powered off."
 
 
 def _actions(

@@ -168,13 +168,13 @@ def test_expiry_announces_no_shutdown_inside_a_window_of_the_schedule(cluster, e
     assert "The claim expires, and the machine is drained" in explain("m")
 
 
-def test_expiry_announces_no_shutdown_while_a_manual_power_on_keeps_the_machine_on(cluster, explain):
-    cluster.apply_group(manualPowerOn={"keepFor": "2h"})
+def test_expiry_announces_the_shutdown_although_keep_for_was_raised(cluster, explain):
+    cluster.apply_group(manualPowerOn={"keepFor": "10m"})
     cluster.press_power_button()
     cluster.until("ready", lambda: [claim.phase for claim in cluster.claims()] == ["ready"], step=10)
-    assert "The claim expires, and the machine is drained" in explain("m")
     cluster.apply_group(manualPowerOn={"keepFor": "3h"})
-    assert "The claim expires. The machine stays on" in explain("m")
+    assert "The claim expires, and the machine is drained" in explain("m")
+    cluster.until("powered off", lambda: "off" in cluster.commands(), step=30, within=900)
 
 
 def test_claim_that_waits_for_a_reboot_announces_no_power_on(cluster, explain):

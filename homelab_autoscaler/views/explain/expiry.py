@@ -1,0 +1,51 @@
+"""Predicts what happens when a claim expires, with the guards that the operator will evaluate then."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Reason
+from homelab_autoscaler.lifecycle.guards.base import NOT_REQUESTED, GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards.lists import all_blockers
+from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.claim.create import ClaimRequest
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+
+class _StateWithSchedules(OperatorState):
+    """Adds the slot's schedule, which is the only source whose future requests are known."""
+
+    def successor_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
+        return SlotSchedules(ScheduleStateCache()).due_request(snapshot)
+
+
+def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: datetime, settings: Settings) -> str:
+    """Return what happens to the machine when its owning claim expires, if nothing changes until then."""
+    expired = _after_expiry(snapshot, claim, max(snapshot.now, expires_at))
+    inputs = GuardInput(Operation.SHUTDOWN_NODE, expired, settings, _StateWithSchedules(), claim.uid)
+    # No shutdown is due while the machine is still starting, but one will be due by the time of the expiry.
+    blocked = next((blocked for blocked in all_blockers(inputs) if blocked.reason != NOT_REQUESTED), None)
+    if blocked is None:
+        return "The claim expires, and the machine is drained and powered off."
+    if blocked.reason == STILL_REQUESTED:
+        return "The claim expires. The machine stays on, because its schedule requests it then."
+    return "The claim expires. The machine stays on while its shutdown is blocked."
+
+
+def _after_expiry(snapshot: SlotSnapshot, claim: NodeClaim, at: datetime) -> SlotSnapshot:
+    """Return the snapshot as it is when the operator has released the expired claim."""
+    annotations = {**claim.metadata.annotations, names.ANNOTATION_END_REASON: Reason.EXPIRED.value}
+    metadata = claim.metadata.model_copy(update={"annotations": annotations, "deletion_timestamp": at})
+    released = claim.model_copy(update={"metadata": metadata})
+    return replace(snapshot, now=at, claims=tuple(released if other is claim else other for other in snapshot.claims))
