@@ -157,6 +157,7 @@ def _offer_release(machine: MachineSubject) -> Offer | Obstacle:
     slot, claim = machine.target, machine.claim
     if claim is not None:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
+        effect += " A pending pod, Cluster Autoscaler or a schedule may claim it again."
         return Offer("Release", effect, lambda actor: pods_to_evict(actor, slot))
     if ShedRecord.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
         return Offer("Release", "The operator does not claim the machine again after its power cut or failed boot.")
