@@ -44,16 +44,22 @@ def serve_with_sign_in(plane):
             yield server.port
 
 
+def username(name):
+    return f"system:serviceaccount:homelab:{name}"
+
+
 def create_user(plane, name, *rules, namespace="homelab"):
-    """Give a new user the rules in a namespace, or in all for None. Return the user's token."""
+    """Give a new ServiceAccount the rules in a namespace, or in all for None. Return its token."""
     scope, prefix = (f"/namespaces/{namespace}", "") if namespace else ("", "Cluster")
     path, metadata = f"/apis/{RBAC}/v1{scope}/{prefix.lower()}", {"metadata": {"name": name}}
     plane.client.create(f"{path}roles", metadata | {"rules": list(rules)})
-    role, subject = ({"apiGroup": RBAC, "kind": kind, "name": name} for kind in (f"{prefix}Role", "User"))
+    plane.client.create("/api/v1/namespaces/homelab/serviceaccounts", metadata)
+    role = {"apiGroup": RBAC, "kind": f"{prefix}Role", "name": name}
+    subject = {"apiGroup": RBAC, "kind": "User", "name": username(name)}
     plane.client.create(f"{path}rolebindings", metadata | {"roleRef": role, "subjects": [subject]})
-    api, slots = plane.api(name), f"/apis/{GROUPS[0]}/v2alpha1{scope}/nodes"
+    api, slots = plane.api(username(name)), f"/apis/{GROUPS[0]}/v2alpha1{scope}/nodes"
     plane.eventually(lambda: api.request("GET", slots).status == 200, "the role is in effect")
-    return yaml.safe_load(Path(plane.kubeconfig_of(name)).read_text("utf-8"))["users"][0]["user"]["token"]
+    return yaml.safe_load(Path(plane.kubeconfig_of(username(name))).read_text("utf-8"))["users"][0]["user"]["token"]
 
 
 class WebClient:

@@ -9,7 +9,7 @@ import jsonschema_rs
 import pytest
 import structlog.testing
 from sample_homelab import SCHEDULE_VERSION, ZONE
-from web_site import GROUPS, READ, WebClient, create_user
+from web_site import GROUPS, READ, WebClient, create_user, username
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
@@ -22,6 +22,7 @@ from homelab_autoscaler.web.endpoints import openapi
 
 pytestmark = pytest.mark.any_control_plane
 
+ALICE = username("alice")
 POWER_ON = ["1 h", "4 h", "Until a time…", "Until released"]
 
 
@@ -94,13 +95,13 @@ def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, 
     key = f"machine/homelab/{machine}"
     response = alice.submit(alice.menu(key)["1 h"])
     (created,) = claims(homelab, machine)
-    assert (response.status, created["spec"]["requestedBy"]) == (303, "alice")
+    assert (response.status, created["spec"]["requestedBy"]) == (303, ALICE)
     assert hours_until(created["spec"]["expiresAt"]) == 1
     assert f"created for {machine}; expires" in response.text
     assert "Release…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
     assert "created for" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
     page = f"/dashboard/machines/homelab/{machine}"
-    assert "requested by a user (alice)" in alice.get(page).text
+    assert f"requested by a user ({ALICE})" in alice.get(page).text
     assert "homelab-autoscaler unclaim" not in alice.get(page).text
     assert alice.submit(alice.menu("machine", page)["4 h"]).headers["Location"].startswith(page)
     assert hours_until(claims(homelab, machine)[0]["spec"]["expiresAt"]) == 4
@@ -121,8 +122,8 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
     response = alice.submit(url, until=f"{end:%Y-%m-%dT%H:%M}", reason="new switch", timeZone="Asia/Tokyo")
     assert f"{end:%H:%M} JST" in response.text
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
-    assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, "new switch (by alice)")
-    assert "new switch (by alice)" in alice.get(f"/dashboard/machines/homelab/{machine}").text
+    assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, f"new switch (by {ALICE})")
+    assert f"new switch (by {ALICE})" in alice.get(f"/dashboard/machines/homelab/{machine}").text
     assert "is frozen until" in alice.act(f"machines/homelab/{machine}/claim").json["warnings"][0]
     alice.submit(alice.menu(f"pool/homelab/{machine}")["Unfreeze"])
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
@@ -223,8 +224,8 @@ def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, m
     text, url = owner.open_form(link)
     assert ("1 pod that you may not list" in text, f"on-{machine}" in text) == (True, False)
     owner.submit(url, reason="games")
-    assert get(homelab, "NodeReclaim", machine)["spec"]["reason"] == f"games (by {machine})"
-    assert f"games (by {machine})" in owner.get(f"/dashboard/machines/homelab/{machine}").text
+    assert get(homelab, "NodeReclaim", machine)["spec"]["reason"] == f"games (by {username(machine)})"
+    assert f"games (by {username(machine)})" in owner.get(f"/dashboard/machines/homelab/{machine}").text
     assert "Return it first" in alice.act(f"machines/homelab/{machine}/claim").json["error"]
     add_schedule(homelab, machine, is_open=True, slotRef={"name": machine}, enabled=False)
     disabled = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: "reclaim"}}}
@@ -240,7 +241,7 @@ def test_user_who_may_only_create_claims_cannot_change_the_end_of_one(homelab, p
     user = WebClient(port, create_user(homelab.plane, "starter", READ, create))
     assert (list(user.menu("machine/homelab/rack-4")), user.menu("machine/homelab/rack-2")) == (POWER_ON, {})
     assert user.menu("machine/homelab/desk-1") == {}, "overriding its schedule needs the verb force"
-    assert 'User "starter" may not' in user.act("machines/homelab/rack-2/claim", {"for": "1m"}).json["error"]
+    assert 'starter" may not' in user.act("machines/homelab/rack-2/claim", {"for": "1m"}).json["error"]
 
 
 def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, machine, monkeypatch):
@@ -267,7 +268,7 @@ def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, m
     alice.submit(alice.open_form(menu["Reclaim…"])[1], reason="")
     annotations = get(homelab, "Node", machine, "v1")["metadata"]["annotations"]
     homelab.remove("Node", machine, "v1")
-    assert annotations[names.ANNOTATION_RECLAIM_REASON] == "by alice"
+    assert annotations[names.ANNOTATION_RECLAIM_REASON] == f"by {ALICE}"
 
 
 @pytest.mark.parametrize(
@@ -345,8 +346,8 @@ def test_policy_denial_is_shown_logged_and_recorded_like_a_success(homelab, alic
         alice.act(f"machines/homelab/{machine}/claim")
     assert (response.status, "not during the backup" in response.text) == (403, True)
     assert [(line["event"], line["user"], line["action"]) for line in logs if "action" in line] == [
-        ("rejected an action", "alice", "reclaim"),
-        ("performed an action", "alice", "claim"),
+        ("rejected an action", ALICE, "reclaim"),
+        ("performed an action", ALICE, "claim"),
     ]
 
     def recorded():
@@ -356,7 +357,7 @@ def test_policy_denial_is_shown_logged_and_recorded_like_a_success(homelab, alic
 
     events = homelab.plane.eventually(recorded, "both events")
     assert events["ActionRejected"].endswith("not during the backup")
-    assert events["ActionPerformed"].startswith('Action "claim" by alice')
+    assert events["ActionPerformed"].startswith(f'Action "claim" by {ALICE}')
 
 
 def test_responses_match_the_served_openapi_description(homelab, alice, machine):
