@@ -86,6 +86,7 @@ nav:
           - guides/ups.md
       - Monitor:
           - guides/web-ui.md
+          - guides/web-ui-access.md
           - guides/home-assistant.md
           - guides/energy.md
           - guides/notifications.md

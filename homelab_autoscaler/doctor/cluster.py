@@ -171,7 +171,8 @@ def _missing_policies(state: DoctorState) -> list[str]:
         *(wake_on_lan_policies(InstallNamespaces()) if any(map(uses_wake_on_lan, state.slots)) else ()),
         *(agent_policies() if state.agent_pods else ()),
     ]
-    return [policy.name for policy in expected if policy.name not in state.enforced_policies]
+    expected_names = [*(policy.name for policy in expected), *state.action_accounts]
+    return [name for name in expected_names if name not in state.enforced_policies]
 
 
 def check_certificates(state: DoctorState) -> Iterator[Finding]:

@@ -20,11 +20,12 @@ from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
-from homelab_autoscaler.install.permissions import LEADER_LEASE
+from homelab_autoscaler.install.permissions import ACTION_ACCOUNTS, LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, HOMECLUSTER, ControllerDetector
 from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
+from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.schedule.validation import K0SMOTRON
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
@@ -123,6 +124,7 @@ class DoctorState:
             the slot was accepted. It can also be an unrelated error, such as a missing permission.
         policy_errors: The same for a test slot that also has annotations that only the operator may write.
         enforced_policies: The admission policies that are bound with `Deny`, or None if they may not be read.
+        action_accounts: The `ACTION_ACCOUNTS` that are known to exist.
         webhook: The webhook configuration, or None if it is missing or may not be read.
         leader_leases: The operator's leader election Leases, or None if they may not be read.
         operator_nodes: The nodes on which the operator runs. Empty if its pods may not be read.
@@ -151,6 +153,7 @@ class DoctorState:
     webhook_errors: dict[str, ApiError | None] = field(default_factory=dict)
     policy_errors: dict[str, ApiError | None] = field(default_factory=dict)
     enforced_policies: frozenset[str] | None = None
+    action_accounts: Sequence[str] = ()
     webhook: ValidatingWebhookConfiguration | None = None
     leader_leases: Sequence[Lease] | None = None
     operator_nodes: frozenset[str] = frozenset()
@@ -206,6 +209,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
             for namespace in target.namespaces
         },
         enforced_policies=_read_if_permitted(lambda: _read_enforced_policies(client)),
+        action_accounts=_read_if_permitted(lambda: _list_action_accounts(client, target)) or (),
         webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
         leader_leases=_read_if_permitted(
             lambda: client.list(Lease, target.operator_namespace, field_selector=f"metadata.name={LEADER_LEASE}").items
@@ -242,6 +246,11 @@ def _list_schedules(client: Client, target: DoctorTarget) -> Sequence[ScheduledM
     except (ForbiddenError, KindNotServedError):
         return list_in_pools(client, ScheduledMachine, target)
     return [obj for obj in schedules if obj.namespace in target.namespaces or obj.spec.slot_ref is None]
+
+
+def _list_action_accounts(client: Client, target: DoctorTarget) -> list[str]:
+    accounts = client.list(ServiceAccount, target.operator_namespace).items
+    return [account.name for account in accounts if account.name in ACTION_ACCOUNTS]
 
 
 def _read_enforced_policies(client: Client) -> frozenset[str]:

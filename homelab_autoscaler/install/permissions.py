@@ -312,6 +312,9 @@ HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
 }
 """By the suffix of the role's name. Each switch has its own role, so that an installation can leave it out."""
 
+ACTION_ACCOUNTS: Final = (HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT)
+"""The optional ServiceAccounts that run actions. An admission policy of the same name limits each."""
+
 _MANAGE_VERBS: Final = ("create", "delete", "get", "patch")
 _CAPI_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, adopt from finos/5-spot, delete"
 CLUSTER_API_PERMISSIONS: Final = (

@@ -67,6 +67,6 @@ class SelfSubjectReview(KubeObject):
 
 
 class ServiceAccount(KubeObject):
-    """The identity of a program. Only its subresource `token` is used."""
+    """The identity of a program."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "ServiceAccount", "serviceaccounts")

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.actions.access import Access
     from homelab_autoscaler.runtime import Client, Clock
 
-_SOCKET_TABLES: Final = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+SOCKET_TABLES: Final = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
 _SESSION_OWNER: Final = "owner"
 _CONNECTION_OWNER: Final = web.RequestKey("connection_owner", str)
 
@@ -113,7 +113,7 @@ def _connection_owner(request: web.Request) -> str:
     """
     ports = [f":{request.get_extra_info(end, ('', 0))[1]:04X}" for end in ("peername", "sockname")]
     owners = set()
-    for table in _SOCKET_TABLES:
+    for table in SOCKET_TABLES:
         with suppress(OSError):
             for line in table.read_text().splitlines()[1:]:
                 _, local, remote, _, _, _, _, user_id, _, inode, *_ = line.split()

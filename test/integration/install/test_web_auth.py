@@ -1,46 +1,101 @@
-"""Test of web UI authentication and authorization on a non-loopback address."""
+"""The sign-in and the sessions of the operator's web UI, with the roles of the Kustomize component."""
 
 import contextlib
 import ssl
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from types import SimpleNamespace
 
 import pytest
 from aiohttp import web
-from doc_snippets import documented_commands
-from http_helpers import TIMEOUT_SECONDS, fetch_response, open_response, run_in_thread, text_route
+from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
+from installed.web import PROXY_SECRET, WebClient
 
 from homelab_api.core import Secret
+from homelab_autoscaler.cli.errors import UsageError
+from homelab_autoscaler.cli.manager.web import parse_proxy_flags
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
 from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, load_config
-from homelab_autoscaler.runtime.errors import ForbiddenError
+from homelab_autoscaler.runtime.client.reviews import ServiceAccount
+from homelab_autoscaler.runtime.errors import ForbiddenError, TransportError
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.web.auth import csrf_field, current_user
 from homelab_autoscaler.web.auth.base import UnsafeAddressError
+from homelab_autoscaler.web.auth.proxy import SECRET_HEADER, STREAM_SECONDS
+from homelab_autoscaler.web.auth.sessions import SESSION_COOKIE, SESSION_SECONDS
+from homelab_autoscaler.web.auth.tokens import ClusterAccess
 from homelab_autoscaler.web.auth.user import REVIEW_CACHE_SECONDS
 from homelab_autoscaler.web.server import Exposure, serve_web_ui
 from homelab_autoscaler.web.streams import EventStreams, encode_event
-from kube_sandbox.net import free_port
+from homelab_autoscaler.web.urls import SIGN_IN, SIGN_OUT
 
 COMPONENT = ROOT / "config" / "components" / "web-ui"
 pytestmark = pytest.mark.timeout(300)
 
 
 class SteppedClock(SystemClock):
-    """A clock with real dates, for certificates, and monotonic time that the test controls."""
+    """A clock with real dates, for certificates, that the test can move forward."""
 
     passed = 0.0
 
     def monotonic(self):
         return self.passed
 
+    def now(self):
+        return super().now() + timedelta(seconds=self.passed)
 
-def bearer(installed, account):
-    installed.kubectl("create", "serviceaccount", account, "-n", OPERATOR_NAMESPACE)
-    token = installed.kubectl("create", "token", account, "-n", OPERATOR_NAMESPACE).stdout.strip()
-    return {"Authorization": f"Bearer {token}"}
+
+@pytest.fixture(scope="module")
+def cluster(installed):
+    installed.kubectl("apply", "-f", f"{COMPONENT}/role.yaml", "-f", f"{COMPONENT}/reader_role.yaml")
+    return installed
+
+
+def new_token(cluster, account):
+    cluster.client.create_json(ServiceAccount, {"metadata": {"name": account}}, OPERATOR_NAMESPACE)
+    return cluster.client.request_token(OPERATOR_NAMESPACE, account, 3600)
+
+
+@contextlib.contextmanager
+def replica(cluster, **exposure):
+    """Serve a stream at /live, and at every other path the user's name and whether they may read the pools."""
+    clock, streams, servers = SteppedClock(), EventStreams(), []
+    manager = Manager(ManagerOptions(config=load_config(cluster.kubeconfig_of(MANAGER_USER)), clock=clock))
+
+    async def describe(request):
+        user = current_user(request)
+        return web.Response(text=f"{user.name} {user.may_read(POOLS_NAMESPACE)} {csrf_field(request)}")
+
+    def try_to_serve():
+        routes = [web.get("/live", streams.serve), web.get("/{path:.*}", describe)]
+        with contextlib.suppress(UnsafeAddressError, ForbiddenError):  # A real API server applies roles with a delay.
+            servers.append(serve_web_ui(manager, Settings(), ":0", routes, Exposure(OPERATOR_NAMESPACE, **exposure)))
+        return bool(servers)
+
+    eventually(try_to_serve, TIMEOUT_SECONDS, what="the server has started")
+    with run_in_thread(manager.run):
+        yield SimpleNamespace(server=servers[0], port=servers[0].port, clock=clock, streams=streams)
+
+
+@pytest.fixture
+def site(cluster):
+    with replica(cluster) as served:
+        yield served
+
+
+def after_cache_expiry(site, check, what):
+    def step_and_check():
+        site.clock.passed += REVIEW_CACHE_SECONDS
+        return check()
+
+    eventually(step_and_check, TIMEOUT_SECONDS, what=what)
 
 
 @pytest.mark.slow
@@ -54,79 +109,126 @@ def test_operator_that_may_not_verify_tokens_exits_and_names_the_helm_value(insp
 
 
 @pytest.mark.requirement("SEC-210")
-def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
-    clock = SteppedClock()
-    streams = EventStreams()
-    requests = []
-    manager = Manager(ManagerOptions(config=load_config(installed.kubeconfig_of(MANAGER_USER)), clock=clock))
-    manager.client.before_request(lambda request, _: requests.append(request.kind.resource.kind))
-    routes = [web.get("/live", streams.serve), text_route("/{path:.*}", "seen")]
-    with pytest.raises(UnsafeAddressError, match=r"webUI\.enabled"):
-        serve_web_ui(manager, Settings(), ":0", routes, Exposure(OPERATOR_NAMESPACE))
+def test_bearer_token_is_required_over_tls_and_the_reader_role_shows_all_namespaces(cluster, site):
+    assert site.server.expiry()["server"] > site.clock.now() + EXPIRY_WARNING
+    ca = cluster.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE).decode_entry("ca.crt")
+    tls = ssl.create_default_context(cadata=ca.decode())
+    bearer = {"Authorization": f"Bearer {new_token(cluster, 'program')}"}
+    for path in ("/dashboard", "/api/v1/summary", "/live", f"{SIGN_IN}/../x", "/dashboard/static/x/y"):
+        for headers in ({}, {"Authorization": "Bearer x"}, {"Cookie": f"{SESSION_COOKIE}=x"}):
+            assert fetch_response(site.port, path, headers, tls=tls).status == 401, (path, headers)
+    with pytest.raises(ConnectionError):
+        fetch_response(site.port, "/", bearer)
 
-    installed.kubectl("apply", "-f", f"{COMPONENT}/role.yaml", "-f", f"{COMPONENT}/reader_role.yaml")
-    documented_results = [
-        installed.kubectl(*line.split()[1:]) for line in documented_commands("guides/web-ui.md", "kubectl")
-    ]
-    reader = {"Authorization": f"Bearer {documented_results[-1].stdout.strip()}"}
-    unauthorized, forged = bearer(installed, "stranger"), {"Authorization": "Bearer x"}
-    servers = []
+    def may_read():
+        return b" True " in fetch_response(site.port, "/", bearer, tls=tls).body
 
-    def try_to_serve():
-        # A real API server applies new roles after a short delay.
-        with contextlib.suppress(UnsafeAddressError, ForbiddenError):
-            servers.append(serve_web_ui(manager, Settings(), ":0", routes, Exposure(OPERATOR_NAMESPACE)))
-        return bool(servers)
+    assert not may_read()
+    binding = ("--clusterrole=homelab-autoscaler-web-ui-reader", f"--serviceaccount={OPERATOR_NAMESPACE}:program")
+    cluster.kubectl("create", "clusterrolebinding", "program", *binding)
+    assert not may_read(), "the denial is cached"
+    after_cache_expiry(site, may_read, "the role applies")
 
-    eventually(try_to_serve, TIMEOUT_SECONDS, what="the server has started")
-    port = servers[0].port
-    assert servers[0].expiry()["server"] > clock.now() + EXPIRY_WARNING
-    tls = ssl.create_default_context(
-        cadata=installed.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE).decode_entry("ca.crt").decode()
-    )
 
-    def statuses(path, server_port=port):
-        """Return the HTTP status for the reader, an unauthorized user, a forged token and no token."""
-        return [
-            fetch_response(server_port, path, headers, tls=tls).status for headers in (reader, unauthorized, forged, {})
-        ]
+@pytest.mark.requirement("SEC-213")
+def test_session_works_on_another_replica_and_ends_with_a_sign_out(cluster, site):
+    token, browser = new_token(cluster, "phone"), WebClient(site.port)
+    link = browser.page("/dashboard/machines/a/b").headers["Location"]
+    response = browser.sign_in(f" {token[:50]}\n{token[50:]}\n", link.removeprefix(SIGN_IN))
+    assert response.headers["Location"] == "/dashboard/machines/a/b"
+    attributes = set(response.headers["Set-Cookie"].split("; "))
+    assert {"HttpOnly", "Secure", "SameSite=Lax", "Path=/", f"Max-Age={SESSION_SECONDS}"} <= attributes
+    assert token[-40:] not in str(response.headers)
+    with replica(cluster, plaintext=True) as other:
+        assert ":phone " in WebClient(other.port, tls=False, **browser.cookies).page().text
 
-    def statuses_after_cache_expiry():
-        clock.passed += REVIEW_CACHE_SECONDS
-        return statuses("/")
+    assert browser.post_form(SIGN_OUT).status == 403
+    assert browser.page().status == 200
+    response = browser.post_form(SIGN_OUT, csrf_token=browser.csrf_token())
+    assert "; Secure" in response.headers["Set-Cookie"], "browsers ignore a change of this cookie without Secure"
+    assert browser.page().headers["Location"] == SIGN_IN
 
-    with run_in_thread(manager.run):
-        manager_port = free_port()
-        with installed.manager(f"--web-address=:{manager_port}"):
-            assert (
-                statuses("/dashboard", manager_port) == statuses("/api/v1/pool", manager_port) == [200, 403, 401, 401]
-            )
-            for path in ("/dashboard/static/web-ui.js", "/api/v1/schema", "/api/v1/summary/../pool"):
-                assert statuses(path, manager_port)[1:] == [403, 401, 401], path
-            assert fetch_response(manager_port, "/dashboard/stream", tls=tls).status == 401
-            for method in ("POST", "PUT", "PATCH", "DELETE"):
-                assert fetch_response(manager_port, "/api/v1/pool", reader, method=method, tls=tls).status == 405
-        assert documented_results[-1].stdout.strip() not in installed.log()
 
-        assert statuses("/") == statuses("/api/v1/machines") == [200, 403, 401, 401]
-        assert statuses("/api/v1/summary") == [200, 200, 401, 401], "every account may get /api/*"
-        requests.clear()
-        clock.passed += REVIEW_CACHE_SECONDS - 1
-        assert statuses("/machines/a") == [200, 403, 401, 401]
-        assert not [kind for kind in requests if kind.endswith("Review")]
-        with pytest.raises(ConnectionError):
-            fetch_response(port, "/", reader)
+def test_sign_in_explains_bad_tokens_and_redirects_only_to_the_web_ui(cluster, site):
+    browser, token = WebClient(site.port), new_token(cluster, "redirected")
+    for bad, message in {"": "not a token", "é": "not a token", "wrong": "rejected", "x" * 9000: "2000 char"}.items():
+        response = browser.sign_in(bad)
+        assert (response.status in {400, 403}, message in response.text) == (True, True), response.text
+    assert browser.post_form(SIGN_IN, token=token).status == 403
+    assert browser.page().status == 303
+    for target in ("//evil.example", "https://evil.example", "/dashboard/..//evil.example", "/dashboard/%0d%0aX:y"):
+        assert browser.sign_in(token, f"?next={target}").headers["Location"] == "/dashboard"
 
-        with open_response(port, "/live", reader, tls=tls) as live:
+
+@pytest.mark.requirement("SEC-213")
+@pytest.mark.parametrize("cause", ["revoked", "expired"])
+def test_session_and_its_stream_end(cluster, site, cause):
+    browser = WebClient(site.port)
+    browser.sign_in(new_token(cluster, cause))
+    with browser.open("/live") as live:
+        assert live.readline() == b":\n"
+        if cause == "revoked":
+            cluster.client.delete(ServiceAccount, cause, OPERATOR_NAMESPACE)
+        else:
+            site.clock.passed += SESSION_SECONDS
+        after_cache_expiry(site, lambda: browser.page().status == 303, "the session has ended")
+        site.streams.publish(encode_event("row", "news"))
+        assert b"news" not in live.read()
+
+
+@pytest.mark.requirement("SEC-218")
+def test_invalid_tokens_wait_in_one_queue_that_sessions_do_not_use(cluster, site, monkeypatch):
+    browser, identify = WebClient(site.port), ClusterAccess.identify
+    browser.sign_in(new_token(cluster, "patient"))
+    started, proceed = [], threading.Event()
+
+    def slow_identify(access, token):
+        if token.startswith("flood"):
+            started.append(token)
+            assert proceed.wait(TIMEOUT_SECONDS)
+        return identify(access, token)
+
+    monkeypatch.setattr(ClusterAccess, "identify", slow_identify)
+    monkeypatch.setattr("homelab_autoscaler.web.auth.tokens._REVIEW_LOCK_TIMEOUT", 0.1)
+    with ThreadPoolExecutor(8) as pool:
+        flood = [pool.submit(WebClient(site.port, {"Authorization": f"Bearer flood{n}"}).page) for n in range(8)]
+        eventually(lambda: sum(each.done() for each in flood) == 7, TIMEOUT_SECONDS, what="all but one gave up")
+        assert browser.page().status == 200
+        proceed.set()
+    assert len(started) == 1
+    assert sorted(each.result().status for each in flood) == [401, *[503] * 7]
+
+
+def test_session_outlasts_an_outage_of_the_api_server(cluster, site, monkeypatch):
+    def fail(*_):
+        raise TransportError("connection refused", sent=False)
+
+    browser = WebClient(site.port)
+    browser.sign_in(new_token(cluster, "outage"))
+    with monkeypatch.context() as patch:
+        patch.setattr(ClusterAccess, "identify", fail)
+        assert browser.page().status == 503
+    after_cache_expiry(site, lambda: browser.page().status == 200, "the session works again")
+
+
+@pytest.mark.requirement("SEC-214")
+def test_proxy_secret_is_read_for_each_request_and_streams_end(cluster, tmp_path):
+    file = tmp_path / "secret"
+    with pytest.raises(UsageError, match="--web-user-header"):
+        parse_proxy_flags(str(file), "X User", "", ",", "")
+    binding = ("--clusterrole=homelab-autoscaler-viewer", "--group=web:b,c", f"--namespace={POOLS_NAMESPACE}")
+    cluster.kubectl("create", "rolebinding", "proxied", *binding)
+    with replica(cluster, proxy=parse_proxy_flags(str(file), "X-User", "X-Groups", "|", "web:")) as site:
+        proxy = WebClient(site.port, {SECRET_HEADER: PROXY_SECRET, "X-User": "ada", "X-Groups": "a|b,c"})
+        assert proxy.page().status == 503
+        file.write_text("")
+        assert WebClient(site.port, {SECRET_HEADER: "", "X-User": "ada"}).page().status == 503
+        file.write_text(f"{PROXY_SECRET}\n")
+        after_cache_expiry(site, lambda: proxy.page().text.startswith("web:ada True "), "the group's role applies")
+        with proxy.open("/live") as live:
             assert live.readline() == b":\n"
-            installed.kubectl("delete", "clusterrolebinding", "web-ui-reader")
-            eventually(lambda: statuses_after_cache_expiry()[0] == 403, TIMEOUT_SECONDS, what="access is revoked")
-            streams.publish(encode_event("row", "news"))
+            site.clock.passed += STREAM_SECONDS + 1
+            site.streams.publish(encode_event("row", "news"))
             assert b"news" not in live.read()
-
-        installed.kubectl("delete", "clusterrolebinding", WEB_UI_SERVICE)
-        eventually(
-            lambda: statuses_after_cache_expiry() == [503, 503, 503, 401],
-            TIMEOUT_SECONDS,
-            what="requests fail when tokens cannot be reviewed",
-        )
+        file.write_text(PROXY_SECRET[::-1])
+        assert proxy.page().status == 401

@@ -17,6 +17,7 @@ from homelab_api.v2alpha1.node import SlotStatus
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD, CrdWithSchemas, DoctorState, DoctorTarget
+from homelab_autoscaler.install.permissions import WEB_ACCOUNT
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.agent import agent_policies
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
@@ -246,6 +247,10 @@ CASES = {
     "no admission policy": (
         lambda state: {"policy_errors": state.webhook_errors},
         (DoctorCheck.ADMISSION_POLICY, WARN, "not active"),
+    ),
+    "ServiceAccount for actions without its policy": (
+        lambda _: {"action_accounts": [WEB_ACCOUNT]},
+        (DoctorCheck.ADMISSION_POLICY, WARN, WEB_ACCOUNT),
     ),
     "missing admission policy": (
         lambda state: {"enforced_policies": state.enforced_policies - {JOBS_POLICY}},
