@@ -200,7 +200,7 @@ test-chart: real-server helm $(INSTALLED)-chart ## Test the Helm charts on the s
 		$(if $(CI),-m 'chart and not exhaustive')
 
 .PHONY: test-security
-test-security: real-server servers ## Test what each actor of the threat model can do, on a real API server (needs root and micromamba)
+test-security: real-server servers chromium ## Test what each actor of the threat model can do, on a real API server (needs root and micromamba)
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security \
 		$(if $(CI),--suite=short) $(ARGS)
 
@@ -208,9 +208,12 @@ test-security: real-server servers ## Test what each actor of the threat model c
 test-scheduler: real-server ## Compare the fit check with a real kube-scheduler (FIT_CASES=3000 for more; needs micromamba)
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m scheduler test/scheduler $(ARGS)
 
-.PHONY: test-web-ui
-test-web-ui: $(TEST_ENV) $(INSTALLED)-browser ## Test the web UI (installs Chromium; SCREENSHOTS=docs/images updates the screenshots)
+.PHONY: chromium
+chromium: $(TEST_ENV) $(INSTALLED)-browser
 	@command -v chromium >/dev/null || $(call apt,chromium fonts-inter)
+
+.PHONY: test-web-ui
+test-web-ui: chromium ## Test the web UI (installs Chromium; SCREENSHOTS=docs/images updates the screenshots)
 	@$(BIN)/python -m pytest -m browser test/web
 
 .PHONY: test-monitoring

@@ -1,4 +1,7 @@
-"""All security tests share one API server. Give each object a name that no other test uses."""
+"""All security tests but those of the web UI share one API server.
+
+Give each object a name that no other test uses.
+"""
 
 import pytest
 from installed.secured import SecuredCluster

@@ -2,6 +2,7 @@
 
 import contextlib
 import importlib
+import shutil
 
 from sample_homelab import ZONE
 
@@ -17,12 +18,22 @@ _BADLY_PLACED_CONTROLS = """() => [...document.querySelectorAll("button, .button
 
 
 def playwright_api():
-    """Import Playwright on first use. Only `make test-web-ui` installs it, but every test run collects its tests."""
+    """Import Playwright on first use. Only some make targets install it, but every test run collects its tests."""
     return importlib.import_module("playwright.sync_api")
 
 
 def expect(*arguments):
     return playwright_api().expect(*arguments)
+
+
+@contextlib.contextmanager
+def launch_chromium():
+    path = shutil.which("chromium")
+    assert path, "these tests need Chromium: `make test-web-ui` installs it"
+    api = playwright_api()
+    api.expect.set_options(timeout=60_000)
+    with api.sync_playwright() as playwright, playwright.chromium.launch(executable_path=path) as browser:
+        yield browser
 
 
 @contextlib.contextmanager

@@ -1,8 +1,7 @@
 import secrets
-import shutil
 
 import pytest
-from browser_helpers import playwright_api
+from browser_helpers import launch_chromium
 from sample_homelab import API_VERSION, SCHEDULE_VERSION, ZONE, SampleHomelab, serve_web_ui
 from web_site import EVERYTHING, WebClient, create_user, serve_with_sign_in
 
@@ -26,11 +25,7 @@ def homelab():
 
 @pytest.fixture(scope="module")
 def chromium():
-    path = shutil.which("chromium")
-    assert path, "these tests need Chromium: `make test-web-ui` installs it"
-    api = playwright_api()
-    api.expect.set_options(timeout=60_000)
-    with api.sync_playwright() as playwright, playwright.chromium.launch(executable_path=path) as browser:
+    with launch_chromium() as browser:
         yield browser
 
 
