@@ -140,9 +140,11 @@ def act(site, browser, path, body=None):
 
 
 @pytest.mark.requirement("SEC-211", "SEC-217")
-def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_name(site):
+def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_name(site, request):
     pool, machine = site.cluster.pool(), site.add_machine("all", scheduled=True)
     admin = site.sign_in("ada", "admin", "owner")
+    unfreeze = MergePatch({"metadata": {"annotations": {names.ANNOTATION_FREEZE: None}}})
+    request.addfinalizer(lambda: pool.client.patch(Group, "pool", POOLS_NAMESPACE, unfreeze))
     act(site, admin, api("pools", "pool", "freeze"), {"for": "1h"})
     assert (
         admin.username in pool.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[names.ANNOTATION_FREEZE]
@@ -204,7 +206,8 @@ def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
         assert stream.readline(), "nginx does not buffer the stream"
     for path in ("/dashboard", "/api/v1/pool"):
         text = neighbour.page(path).text
-        assert ("neighbour" in text, POOLS_NAMESPACE in text) == (True, False), path
+        assert "neighbour" in text
+        assert POOLS_NAMESPACE not in text
     assert json.loads(neighbour.request("/api/v1/summary").text)["machines"] == 0
     for prefix in ("/dashboard", "/api/v1"):
         assert neighbour.page(f"{prefix}/machines/{POOLS_NAMESPACE}/{machine}").status == 403
@@ -259,7 +262,7 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
         row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
         row.locator("summary").click()
         row.get_by_role("button", name="1 h").click()
-        expect(row.locator(".status")).to_have_text("Ready", timeout=120_000)
+        expect(row.locator(".status")).to_have_text("Ready")
         assert site.cluster.commands(machine) == ["on"]
         if site.mode == "token":
             page.get_by_role("button", name="Sign out").click()

@@ -17,6 +17,7 @@ from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from homelab_autoscaler.views.machine import MachineObjects, find_machine
+from homelab_autoscaler.web.visibility import not_found
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -59,7 +60,11 @@ class ScheduleSubject:
 
     def read_again(self, client: Client) -> Self:
         """Return the subject as the API server has it now."""
-        schedule = client.get(ScheduledMachine, self.target.name, self.target.namespace)
+        # The operator may list schedules, but not get them.
+        selector = f"metadata.name={self.target.name}"
+        schedule = next(iter(client.list(ScheduledMachine, self.target.namespace, field_selector=selector).items), None)
+        if schedule is None:
+            raise not_found(self.noun, self.target.namespace, self.target.name)
         return replace(self, target=schedule, state=evaluate_schedule(schedule, self.at))
 
     @property
