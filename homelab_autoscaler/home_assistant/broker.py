@@ -161,7 +161,7 @@ class Connection:
 
     def _on_message(self, _client: paho.Client, _data: object, message: paho.MQTTMessage) -> None:
         with suppress(UnicodeError):  # paho decodes the topic on access.
-            self._deliver(message.topic, message.payload, bool(message.retain))
+            self._deliver(message.topic, bytes(message.payload), bool(message.retain))
 
     def _on_disconnect(self, _client: paho.Client, _data: object, _flags: object, code: ReasonCode, _: object) -> None:
         self._fail(

@@ -97,7 +97,8 @@ def device_messages(topics: Topics, device: Device, last_command: Mapping[str, s
         last_command: The `result` of the device's last command, and the time `at` which it ended.
     """
     # A switch that is being removed still reads its key.
-    positions = dict.fromkeys(Switch) | {switch: ON if is_on else OFF for switch, is_on in device.switches.items()}
+    positions: dict[str, str | None] = dict.fromkeys(Switch)
+    positions |= {switch: ON if is_on else OFF for switch, is_on in device.switches.items()}
     state = {**device.sensors, **positions, "last_command": last_command or {"result": None, "at": None}}
     return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
 

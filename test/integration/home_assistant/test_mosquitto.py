@@ -207,6 +207,18 @@ def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, b
     home.until(lambda: not home.retained)
 
 
+def test_all_namespaces_keeps_machines_with_the_same_name_apart(lab, world, home, start_bridge):
+    other = world.pool()
+    other.create_slot(lab.machine, "elsewhere")
+    start_bridge("--all-namespaces", "--cluster-name=home")
+    topic = f"homelab-autoscaler/home/machine_{other.namespace}_{lab.machine}"
+    home.until(lambda: f"{topic}/state" in home.retained)
+    home.publish(f"{topic}/keep-on/set", "ON")
+    home.until(lambda: json.loads(home.retained[f"{topic}/state"])["keep-on"] == "ON")
+    assert (len(other.claims()), lab.pool.claims()) == (1, [])
+    other.close()
+
+
 @pytest.mark.exhaustive
 def test_devices_are_unavailable_but_kept_while_the_api_server_fails(lab, world, home, start_bridge):
     scope = {"resource": "node*", "namespace": lab.pool.namespace}

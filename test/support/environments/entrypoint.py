@@ -1,4 +1,4 @@
-"""The command that the operator and autoscaler pods run in the sandbox, where pods are local processes.
+"""The command that the installed pods run in the sandbox, where pods are local processes.
 
 It gets a token for the pod's ServiceAccount and then executes the program that the image would run.
 """
@@ -67,7 +67,10 @@ def main(arguments: list[str]) -> None:
     pod = json.loads(_kubectl_as_admin("get", "pod", name, "--output=json"))["spec"]
     _log_in(pod["serviceAccountName"])
     image = pod["containers"][0]["image"]
-    command = _manager_command(image, arguments) if arguments[0] == "manager" else _autoscaler_command(arguments)
+    if arguments[0] == "home-assistant":
+        command = [sys.executable, "-m", "homelab_autoscaler.cli", *arguments]
+    else:
+        command = _manager_command(image, arguments) if arguments[0] == "manager" else _autoscaler_command(arguments)
     os.execv(command[0], command)
 
 

@@ -15,6 +15,7 @@ from environments import entrypoint
 from environments.cluster import KUBECTL
 from environments.config import POWER_URL
 from environments.installers import AUTOSCALER, CONTAINER, kustomize_patch
+from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_simulation.machines.companion import MachineRoom
 from homelab_simulation.machines.spec import Behaviour, MachineSpec
@@ -119,6 +120,9 @@ def _sandbox_component(pod_env: dict[str, str]) -> dict:
             # The sandbox would map every path below /tmp in the command to the pod's own /tmp volume.
             kustomize_patch("Deployment", MANAGER, (f"{CONTAINER}/volumeMounts", [])),
             kustomize_patch("Deployment", AUTOSCALER, command),
+            kustomize_patch(
+                "Deployment", HOME_ASSISTANT_ACCOUNT, command, (f"{CONTAINER}/args/-", "--health-address=")
+            ),
             # The simulated autoscaler sets taints with patch. The real one uses update.
             kustomize_patch(
                 "ClusterRole", AUTOSCALER, ("/rules/-", {"apiGroups": [""], "resources": ["nodes"], "verbs": ["patch"]})
