@@ -88,7 +88,7 @@ class Topics:
         return is_config or (topic.startswith(f"{_ROOT}/{self.cluster}/") and topic.endswith("/state"))
 
 
-def device_messages(topics: Topics, device: Device, last_command: Mapping[str, str] | None) -> dict[str, str]:
+def device_messages(topics: Topics, device: Device, last_command: Mapping[str, str | None] | None) -> dict[str, str]:
     """Return the payloads by topic. The state comes first, so that a new entity does not begin with an old one.
 
     Args:

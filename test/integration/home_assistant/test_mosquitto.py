@@ -165,7 +165,7 @@ def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, 
     broker.start()
     with Observer(broker) as restarted:
         restarted.until(lambda: restarted.retained == announced)
-        restarted.send(lab.machine, "keep-on", "ON", "created")
+        restarted.send(lab.machine, "keep-on", "ON", "Done")
 
 
 @pytest.mark.requirement("SEC-903")
