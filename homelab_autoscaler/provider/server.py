@@ -37,7 +37,6 @@ if TYPE_CHECKING:
     import grpc
     from prometheus_client import CollectorRegistry
 
-    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.runtime.cache import Cache
     from homelab_autoscaler.runtime.certs import MutualTlsSource
     from homelab_autoscaler.runtime.client import Client
@@ -207,7 +206,7 @@ class ProviderServer:
             self.pool,
             self.scaler,
             self._metrics,
-            self._publish_warning,
+            self._recorder,
             clock=self._clock,
             call_timeout=self.options.call_timeout,
             on_refresh=self.call_tracker.record_call,
@@ -289,7 +288,3 @@ class ProviderServer:
         return MutualTlsSecrets(
             self._client, self._clock, namespace, options.service, options.hosts, client_name=CLIENT_NAME
         )
-
-    def _publish_warning(self, group: Group, reason: str, text: str) -> None:
-        if self._recorder is not None:
-            self._recorder.event(group, "Warning", reason, text)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, cast
 
 import grpc
 import structlog
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.provider.state.view import GroupView, Instance
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
+    from homelab_autoscaler.runtime.recorder import EventRecorder
 
 M = TypeVar("M", bound="Message")
 log = structlog.get_logger(__name__)
@@ -58,14 +59,6 @@ MAX_DELETED_NODES: Final = 5000
 _DEADLINE_SHARE: Final = 0.8
 """The share of the client's deadline that a scale-up may use. The rest is left for a rollback and the response."""
 _SECONDS_PER_HOUR: Final = 3600.0
-
-
-class WarningPublisher(Protocol):
-    """Publishes a warning event on a Group."""
-
-    def __call__(self, group: Group, reason: str, text: str) -> None:
-        """Publish the event."""
-        ...
 
 
 class _CachedTemplate(NamedTuple):
@@ -90,7 +83,7 @@ class CloudProviderService:
         state: The in-memory state of all groups. It answers reads.
         scaler: Performs writes.
         metrics: Records every call.
-        publish_warning: Reports rejected scaling calls as events.
+        recorder: Publishes rejected scaling calls as events on Groups. None disables the events.
         clock: Enforces timeouts.
         call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 seconds.
         on_refresh: Called on each `Refresh`, with which the autoscaler starts every loop.
@@ -102,7 +95,7 @@ class CloudProviderService:
         state: PoolState,
         scaler: Scaler,
         metrics: ProviderMetrics,
-        publish_warning: WarningPublisher,
+        recorder: EventRecorder | None,
         *,
         clock: Clock,
         call_timeout: float = 4.0,
@@ -112,7 +105,7 @@ class CloudProviderService:
         self._state = state
         self._scaler = scaler
         self._metrics = metrics
-        self._publish_warning = publish_warning
+        self._recorder = recorder
         self._clock = clock
         self._call_timeout = call_timeout
         self._on_refresh = on_refresh
@@ -300,7 +293,8 @@ class CloudProviderService:
             group = self._state.view(group_id).group
         except CallError:
             return
-        self._publish_warning(group, reason, text)
+        if self._recorder is not None:
+            self._recorder.event(group, "Warning", reason, text)
 
     @contextmanager
     def _warn_on_error(self, group_id: str, reason: str) -> Iterator[None]:

@@ -223,7 +223,7 @@ def grpc_request(data):
         index.put(store.create(obj))
     state = PoolState(index, clock, _SETTINGS, "lab")
     scaler = Scaler(store, state, clock, _SETTINGS)
-    service = CloudProviderService(store, state, scaler, _provider_metrics(), lambda *_: None, clock=clock)
+    service = CloudProviderService(store, state, scaler, _provider_metrics(), None, clock=clock)
     getattr(service, method.name)(request, _CallContext()).SerializeToString()
 
 

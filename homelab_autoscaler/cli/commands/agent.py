@@ -103,7 +103,7 @@ def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
     """
     from homelab_autoscaler.reclaim.agent.config import parse_config  # noqa: PLC0415
     from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter  # noqa: PLC0415
-    from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher  # noqa: PLC0415
+    from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher, WatcherCallbacks  # noqa: PLC0415
     from homelab_autoscaler.reclaim.config_map import render_config  # noqa: PLC0415
 
     if not options.match:
@@ -115,22 +115,19 @@ def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
         _print_line(f"would reclaim this machine: {_describe_process(process)} matches {pattern!r}")
 
     def on_ignored(process: Process, pattern: str, reason: str) -> None:
-        if not process_filter.is_own_process(
-            process.pid
-        ):  # The agent's own command line contains every `--match` pattern.
+        # The agent's own command line contains every `--match` pattern.
+        if not process_filter.is_own_process(process.pid):
             _print_line(f"would ignore: {_describe_process(process)} matches {pattern!r}, but {reason}")
 
-    watcher = ProcessWatcher(
-        process_filter,
+    callbacks = WatcherCallbacks(
         on_match,
         on_ignored=on_ignored,
         # A pattern is dropped if it matches the command line of a cluster daemon, such as the kubelet.
         on_pattern_dropped=lambda pattern, daemon: _print_line(
             f"would not search command lines for {pattern!r}, because the command line of {daemon} contains it"
         ),
-        events=not options.polling,
-        pause_on_match=False,
     )
+    watcher = ProcessWatcher(process_filter, callbacks, events=not options.polling, pause_on_match=False)
     # Go through the ConfigMap's format, so that the patterns are parsed as they are in a cluster.
     watcher.configure(parse_config(render_config(options.match)))
     _print_line("Dry run: nothing is reclaimed. Start one of the programs to test it. Press Ctrl-C to stop.")

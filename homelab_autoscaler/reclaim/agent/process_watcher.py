@@ -30,6 +30,7 @@ SOURCES: Final = ("events", "polling", "nothing")
 """The ways in which processes can be detected, as reported in the metrics."""
 _RATE_SAMPLE_PERIOD: Final = 1.0
 """Minimum seconds over which the event rate is measured."""
+_PROC: Final = "/proc"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,45 +50,50 @@ class WatcherTuning:
     fallback_duration: float = 10.0
 
 
-class ProcessWatcher:
-    """Detects matching processes and reports them through callbacks.
+@dataclass(frozen=True, slots=True)
+class WatcherCallbacks:
+    """The functions that a `ProcessWatcher` calls from its thread.
 
-    Args:
-        process_filter: Decides whether a process belongs to the owner.
+    Attributes:
         on_match: Called with a matching process of the owner and the pattern.
         on_ignored: Called with a matching process that is not the owner's, the pattern and the reason.
         on_pattern_dropped: Called with a pattern and the name of a cluster daemon, such as the kubelet, if the pattern
             is dropped because it matches that daemon's command line.
         on_healthy: Called after each health check in which the host's processes are visible.
+    """
+
+    on_match: Callable[[Process, str], None]
+    on_ignored: Callable[[Process, str, str], None] = lambda *_: None
+    on_pattern_dropped: Callable[[str, str], None] = lambda *_: None
+    on_healthy: Callable[[], None] = lambda: None
+
+
+class ProcessWatcher:
+    """Detects matching processes and reports them through callbacks.
+
+    Args:
+        process_filter: Decides whether a process belongs to the owner.
+        callbacks: Receive what the watcher finds.
         events: Use kernel events if they are available.
         pause_on_match: Stop watching after a match until `resume` is called.
         tuning: When to switch between kernel events and polling.
-        proc: The mount point of procfs.
     """
 
     def __init__(
         self,
         process_filter: ProcessFilter,
-        on_match: Callable[[Process, str], None],
+        callbacks: WatcherCallbacks,
         *,
-        on_ignored: Callable[[Process, str, str], None] = lambda *_: None,
-        on_pattern_dropped: Callable[[str, str], None] = lambda *_: None,
-        on_healthy: Callable[[], None] = lambda: None,
         events: bool = True,
         pause_on_match: bool = True,
         tuning: WatcherTuning | None = None,
-        proc: str = "/proc",
     ) -> None:
         self._filter = process_filter
-        self._on_match = on_match
-        self._on_ignored = on_ignored
-        self._on_pattern_dropped = on_pattern_dropped
-        self._on_healthy = on_healthy
+        self._callbacks = callbacks
         self._use_events = events
         self._pause_on_match = pause_on_match
         self._tuning = tuning or WatcherTuning()
-        self._proc = proc
-        self._table = ProcessTable(proc)
+        self._table = ProcessTable(_PROC)
         self._events: KernelEvents | None = None
         self._wake_fd = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
         self._requested_config = AgentConfig()
@@ -185,7 +191,7 @@ class ProcessWatcher:
         if batch.lost:  # The kernel dropped events, so a new process may have been missed.
             self._needs_full_scan = True
         for pid in batch.pids:
-            process = read_process(self._proc, pid)
+            process = read_process(_PROC, pid)
             if process is not None:
                 self._check_process(process)
         self._fall_back_if_overloaded(batch)
@@ -244,7 +250,7 @@ class ProcessWatcher:
             if self._filter.is_cluster_daemon(process):
                 reduced = config.without_matching(process.cmdline)
                 for pattern in set(config.arguments) - set(reduced.arguments):
-                    self._on_pattern_dropped(pattern.decode(), process.comm.decode(errors="replace"))
+                    self._callbacks.on_pattern_dropped(pattern.decode(), process.comm.decode(errors="replace"))
                 config = reduced
         self._config = config
         for process in processes:
@@ -258,10 +264,10 @@ class ProcessWatcher:
             return
         ignore_reason = self._filter.ignore_reason(process.pid)
         if ignore_reason:
-            self._on_ignored(process, pattern, ignore_reason)
+            self._callbacks.on_ignored(process, pattern, ignore_reason)
             return
         self._paused = self._pause_on_match  # Set before the callback, which may call `resume` immediately.
-        self._on_match(process, pattern)
+        self._callbacks.on_match(process, pattern)
 
     def _check_health(self) -> None:
         """Periodically check that detection still works, because a failure would otherwise go unnoticed."""
@@ -280,7 +286,7 @@ class ProcessWatcher:
             _LOG.error("the agent cannot see the host's processes: %s", problem)
         self._visibility_problem = problem
         if not problem:
-            self._on_healthy()
+            self._callbacks.on_healthy()
 
     def _wait(self, seconds: float, events: KernelEvents | None = None) -> bool:
         """Wait for a wake-up, kernel events or the timeout. Return True if events are pending."""

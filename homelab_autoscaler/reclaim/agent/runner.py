@@ -17,7 +17,7 @@ from homelab_autoscaler.reclaim.agent.client import AgentClient
 from homelab_autoscaler.reclaim.agent.config import ConfigStore, ConfigWatcher
 from homelab_autoscaler.reclaim.agent.node_annotator import NodeAnnotator, NodeEventQueue
 from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
-from homelab_autoscaler.reclaim.agent.process_watcher import SOURCES, ProcessWatcher, WatcherTuning
+from homelab_autoscaler.reclaim.agent.process_watcher import SOURCES, ProcessWatcher, WatcherCallbacks, WatcherTuning
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -68,8 +68,7 @@ class Agent:
         node_events = NodeEventQueue()
         self._stop = threading.Event()
         self._thread_error: Exception | None = None
-        self.watcher = ProcessWatcher(
-            ProcessFilter(match_pods=options.match_pods),
+        callbacks = WatcherCallbacks(
             on_match=self._on_match,
             # A pattern is dropped if it matches the command line of a cluster daemon, such as the kubelet.
             on_pattern_dropped=lambda pattern, daemon: node_events.add(
@@ -78,9 +77,9 @@ class Agent:
                 "more specific pattern in killIfCommands",
             ),
             on_healthy=options.alive_file.touch if options.alive_file else lambda: None,
-            events=options.events,
-            tuning=options.tuning,
         )
+        process_filter = ProcessFilter(match_pods=options.match_pods)
+        self.watcher = ProcessWatcher(process_filter, callbacks, events=options.events, tuning=options.tuning)
         config_store = ConfigStore(options.namespace, options.node, self.watcher.configure)
         self._config_watcher = ConfigWatcher(AgentClient(server), config_store)
         self.annotator = NodeAnnotator(

@@ -25,7 +25,7 @@ from homelab_autoscaler.runtime.cache.event import CreateEvent, UpdateEvent
 from homelab_autoscaler.runtime.controller.handler import enqueue_self
 from homelab_autoscaler.runtime.controller.reconcile import LOW_PRIORITY, Reconciler, Request, Result, TerminalError
 from homelab_autoscaler.runtime.errors import ApiError, ConflictError, DeadlineExceededError
-from homelab_autoscaler.runtime.queue import ExponentialLimiter, PriorityQueue, QueueMetrics, QueueShutDown
+from homelab_autoscaler.runtime.queue import PriorityQueue, QueueMetrics, QueueShutDown
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache.event import Event
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.controller.consistency import ConsistencyGate
+    from homelab_autoscaler.runtime.controller.controller import ControllerSpec
     from homelab_autoscaler.runtime.controller.handler import EventMapper
     from homelab_autoscaler.runtime.controller.predicate import Predicate
     from homelab_autoscaler.runtime.metrics import Metrics
@@ -56,44 +57,37 @@ class ControllerRunner:
     """The work queue and the workers of one controller. The manager creates it from a `ControllerSpec`.
 
     Args:
-        name: A unique controller name, used in logs and metrics.
+        spec: The controller's name and options. Its watches are not read here. Add them with `watch`.
         reconciler: Called for each request.
         clock: The source of time.
         cache: Its informers must sync before the first reconcile.
         metrics: The manager's metrics.
-        kind: The name of the reconciled kind, for logs.
-        workers: The maximum number of concurrent reconciles. Their threads are started when they are needed.
-        reconcile_timeout: Seconds after which a reconcile can send no more requests, or None for no limit.
-        rate_limiter: The backoff after a failed reconcile. The default doubles from 5 ms to 1000 s.
         sync_timeout: Seconds to wait for the informers to sync.
         gate: Delays a reconcile until the cache contains the previous one's writes. None disables this.
     """
 
     def __init__(
         self,
-        name: str,
+        spec: ControllerSpec,
         reconciler: Reconciler,
         clock: Clock,
         cache: Cache,
         metrics: Metrics,
         *,
-        kind: str = "",
-        workers: int = 1,
-        reconcile_timeout: float | None = 60.0,
-        rate_limiter: ExponentialLimiter[Request] | None = None,
         sync_timeout: float = DEFAULT_SYNC_TIMEOUT,
         gate: ConsistencyGate | None = None,
     ) -> None:
+        name, workers = spec.name, spec.workers
         if workers < 1:
             raise ValueError(f"controller {name}: workers must be at least 1, got {workers}")
         self.name = name
         self.workers = workers
-        self._kind = kind
+        self._kind = spec.kind.resource.kind if spec.kind else ""
         self._reconciler = reconciler
         self._clock = clock
         self._cache = cache
         self._metrics = metrics
-        self._timeout = reconcile_timeout
+        self._timeout = spec.reconcile_timeout
         self._sync_timeout = sync_timeout
         self._gate = gate
         self._lock = threading.Lock()
@@ -103,7 +97,9 @@ class ControllerRunner:
         self._registrations: list[Registration[Any]] = []
         self._pending_registrations: list[Callable[[], Registration[Any]]] = []
         self._handlers_registered = False
-        self.queue: PriorityQueue[Request] = PriorityQueue(clock, rate_limiter, QueueMetrics(metrics.workqueue, name))
+        self.queue: PriorityQueue[Request] = PriorityQueue(
+            clock, spec.rate_limiter, QueueMetrics(metrics.workqueue, name)
+        )
         self._result_total = {result: metrics.reconcile_total.labels(name, result) for result in _RESULTS}
         self._duration = metrics.reconcile_time.labels(name)
         self._active_workers = metrics.active_workers.labels(name)

@@ -163,15 +163,11 @@ class Manager:
         """
         read_your_writes = self.options.read_your_writes if spec.read_your_writes is None else spec.read_your_writes
         runner = ControllerRunner(
-            spec.name,
+            spec,
             reconciler,
             self.clock,
             self.cache,
             self.metrics,
-            kind=spec.kind.resource.kind if spec.kind else "",
-            workers=spec.workers,
-            reconcile_timeout=spec.reconcile_timeout,
-            rate_limiter=spec.rate_limiter,
             sync_timeout=self.options.cache_sync_timeout,
             gate=ConsistencyGate(self.cache, spec.kind) if read_your_writes else None,
         )

@@ -9,7 +9,7 @@ import pytest
 from homelab_autoscaler.reclaim.agent.config import AgentConfig
 from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
 from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
-from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher
+from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher, WatcherCallbacks
 
 TIMEOUT_SECONDS = 30.0
 
@@ -63,14 +63,14 @@ class RunningWatcher:
 
     def __init__(self, config, **options):
         self.matches, self.ignored, self.dropped_patterns, self.heartbeats = [], [], [], []
-        self.watcher = ProcessWatcher(
-            options.pop("process_filter", None) or ProcessFilter(),
+        callbacks = WatcherCallbacks(
             lambda process, pattern: self.matches.append((process.pid, pattern)),
             on_ignored=lambda process, pattern, reason: self.ignored.append((process.pid, pattern, reason)),
             on_pattern_dropped=lambda part, daemon: self.dropped_patterns.append((part, daemon)),
             on_healthy=lambda: self.heartbeats.append(self.watcher.source),
-            **{"pause_on_match": False, **options},
         )
+        process_filter = options.pop("process_filter", None) or ProcessFilter()
+        self.watcher = ProcessWatcher(process_filter, callbacks, **{"pause_on_match": False, **options})
         self.watcher.configure(config)
         self._thread = threading.Thread(target=self.watcher.run, daemon=True)
 

@@ -18,7 +18,7 @@ import os, sys, subprocess
 from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
 from homelab_autoscaler.reclaim.agent.config import AgentConfig
 from homelab_autoscaler.reclaim.agent.kernel_events import KernelEvents, EventsUnavailableError
-from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher
+from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher, WatcherCallbacks
 if "nobody" in sys.argv and os.geteuid() == 0:  # After the imports, which this user may not be able to read.
     os.setgroups([]), os.setgid(65534), os.setuid(65534)
 try:
@@ -31,7 +31,7 @@ found = []
 def on_match(process, pattern):
     found.append(process.pid)
     watcher.stop()
-watcher = ProcessWatcher(ProcessFilter(), on_match)
+watcher = ProcessWatcher(ProcessFilter(), WatcherCallbacks(on_match))
 name = f"game-{os.urandom(8).hex()}"  # Unique, because other tests' processes are visible too.
 watcher.configure(AgentConfig((), (name.encode(),), 0.02))
 game = subprocess.Popen([name, "600"], executable="/bin/sleep")

@@ -9,6 +9,7 @@ from homelab_autoscaler.runtime import Cache, Request, Result, StopSignal
 from homelab_autoscaler.runtime.cache import ReflectorOptions, WatchEvent
 from homelab_autoscaler.runtime.client import Write
 from homelab_autoscaler.runtime.controller import ConsistencyGate, ControllerRunner, report_writes_to_gates
+from homelab_autoscaler.runtime.controller.controller import ControllerSpec
 from homelab_autoscaler.runtime.errors import GoneError
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
@@ -198,7 +199,7 @@ def test_reconcile_on_a_stale_cache_is_delayed_and_counted(world):
             return Result()
 
     metrics = Metrics()
-    engine = ControllerRunner("once", CreateOne(), world.clock, world.cache, metrics, gate=world.gate)
+    engine = ControllerRunner(ControllerSpec("once"), CreateOne(), world.clock, world.cache, metrics, gate=world.gate)
     world.jobs.hold()
 
     def process_once():

@@ -8,6 +8,7 @@ import structlog
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.runtime import Cache, Request, Result, StopSignal, TerminalError
 from homelab_autoscaler.runtime.controller import CacheSyncError, ControllerRunner
+from homelab_autoscaler.runtime.controller.controller import ControllerSpec
 from homelab_autoscaler.runtime.controller.handler import enqueue_mapped, enqueue_owner, enqueue_self
 from homelab_autoscaler.runtime.controller.reconcile import LOW_PRIORITY
 from homelab_autoscaler.runtime.errors import ConflictError, DeadlineExceededError, TransportError
@@ -35,12 +36,13 @@ class ScriptedReconciler:
 
 
 class Harness:
-    def __init__(self, reconciler, **options):
+    def __init__(self, reconciler, workers=1, reconcile_timeout=60.0, **options):
         self.clock = FakeClock()
         self.sources = {CoreNode: FakeSource(CoreNode.resource), Job: FakeSource(Job.resource)}
         self.cache = Cache(None, self.clock, make_source=lambda kind, namespace: self.sources[kind])
         self.metrics = Metrics()
-        self.engine = ControllerRunner("test", reconciler, self.clock, self.cache, self.metrics, **options)
+        spec = ControllerSpec("test", workers=workers, reconcile_timeout=reconcile_timeout)
+        self.engine = ControllerRunner(spec, reconciler, self.clock, self.cache, self.metrics, **options)
         self.stop = StopSignal()
         self.threads = []
         self.errors = []
