@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Annotated, Any, ClassVar, Self, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Self, TypeAlias
 
 from pydantic import (
     BaseModel,
@@ -23,6 +23,9 @@ from pydantic import (
 from pydantic.alias_generators import to_camel
 
 from homelab_api.schema import Bounds, CelRule, ListType, OneOf
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 # Raw JSON, before a model has validated it.
 JsonObject: TypeAlias = dict[str, Any]
@@ -48,6 +51,12 @@ def abbreviate(text: str, limit: int = MAX_SCALAR_LENGTH) -> str:
     """Shorten untrusted text for a message. The middle is dropped, because a message often ends with the fix."""
     half = (limit - 1) // 2
     return text if len(text) <= limit else f"{text[:half]}…{text[-half:]}"
+
+
+def join_first(entries: Sequence[str], limit: int, separator: str = ", ") -> str:
+    """Join the first `limit` entries for a message and count the others, for example "a, b and 3 more"."""
+    listed = separator.join(entries[:limit])
+    return f"{listed} and {len(entries) - limit} more" if len(entries) > limit else listed
 
 
 def parse_duration(text: str) -> timedelta:

@@ -146,8 +146,8 @@ def pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
 
 
 _DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
-_DNS_SUBDOMAIN: Final = f"{_DNS_LABEL}([.]{_DNS_LABEL})*"
-_DNS_SUBDOMAIN_FIX: Final = "use lower-case letters, digits, dashes and dots, with a letter or digit at each end"
+DNS_SUBDOMAIN_PATTERN: Final = f"{_DNS_LABEL}([.]{_DNS_LABEL})*"
+_NAME_FIX: Final = "use lower-case letters, digits, dashes and dots, with a letter or digit at each end"
 _LABEL_VALUE: Final = "([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?"
 _KEY_NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 """The part of a label key after the optional prefix and slash."""
@@ -158,7 +158,7 @@ def _is_key(key: str) -> str:
 
     The first pattern checks the syntax. The second limits the prefix to 253 characters.
     """
-    return f"{key}.matches('^({_DNS_SUBDOMAIN}/)?{_KEY_NAME}$') && {key}.matches('^([^/]{{1,253}}/)?[^/]*$')"
+    return f"{key}.matches('^({DNS_SUBDOMAIN_PATTERN}/)?{_KEY_NAME}$') && {key}.matches('^([^/]{{1,253}}/)?[^/]*$')"
 
 
 DnsLabel: TypeAlias = Annotated[
@@ -173,19 +173,19 @@ DnsLabel: TypeAlias = Annotated[
 DnsSubdomain: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
-    pattern_rule(f"^{_DNS_SUBDOMAIN}$", "a valid name", _DNS_SUBDOMAIN_FIX),
+    pattern_rule(f"^{DNS_SUBDOMAIN_PATTERN}$", "a valid name", _NAME_FIX),
 ]
 NameOrEmpty: TypeAlias = Annotated[
     str,
     Bounds(max_length=253),
-    pattern_rule(f"^({_DNS_SUBDOMAIN})?$", "a valid name", _DNS_SUBDOMAIN_FIX),
+    pattern_rule(f"^({DNS_SUBDOMAIN_PATTERN})?$", "a valid name", _NAME_FIX),
 ]
 """The name of an object. An empty string is the same as omitting the field."""
 GroupName: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
     pattern_rule(
-        f"^{_DNS_SUBDOMAIN}$",
+        f"^{DNS_SUBDOMAIN_PATTERN}$",
         "a valid Group name",
         "use at most 63 lower-case letters, digits, dashes and dots",
     ),

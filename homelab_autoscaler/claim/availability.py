@@ -176,8 +176,7 @@ def find_cordon_obstacle(slot: Node, group: Group | None, node: CoreNode | None)
 
 def has_pending_shutdown(claim: NodeClaim, inputs: AvailabilityInput) -> bool:
     """Return whether the claim may have powered the machine on, with no proof that it is off again."""
-    ready = inputs.node.condition("Ready") if inputs.node else None
-    heartbeat_lost = ready is not None and ready.status == "Unknown" and ready.reason == "NodeStatusUnknown"
+    heartbeat_lost = inputs.node is not None and inputs.node.status_unknown
     return pending_shutdown.needs_shutdown(
         claim, inputs.jobs, appears_off=heartbeat_lost, record=PendingShutdown.read(inputs.slot)
     )

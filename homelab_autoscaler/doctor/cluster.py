@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.crd import definitions
+from homelab_api.meta import join_first
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.doctor.migration import must_move
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
@@ -19,6 +20,7 @@ from homelab_autoscaler.install.policies.slots import SLOT_POLICY_NAME
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
 from homelab_autoscaler.install.roles import InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
+from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
@@ -36,7 +38,6 @@ _UPGRADE_FIX: Final = (
 _CHECK_PODS_FIX: Final = (
     "Run `kubectl get pods -A -l app.kubernetes.io/name=homelab-autoscaler` and read the pod's logs."
 )
-_EXPIRY_WARNING: Final = timedelta(days=14)
 _MAX_SKEW_SECONDS: Final = 5.0
 _MAX_LISTED_FIELDS: Final = 3
 
@@ -64,10 +65,7 @@ def _crd_problem(expected: JsonObject, installed: CrdWithSchemas | None) -> str 
     missing = sorted(_field_paths(version["schema"]) - _field_paths(installed_schema or {}))
     if not missing:
         return None
-    listed = ", ".join(missing[:_MAX_LISTED_FIELDS])
-    if len(missing) > _MAX_LISTED_FIELDS:
-        listed += f" and {len(missing) - _MAX_LISTED_FIELDS} more"
-    return f"The installed CRD is out of date. It lacks {listed}."
+    return f"The installed CRD is out of date. It lacks {join_first(missing, _MAX_LISTED_FIELDS)}."
 
 
 def _field_paths(schema: JsonObject, path: str = "") -> set[str]:
@@ -188,7 +186,7 @@ def check_certificates(state: DoctorState) -> Iterator[Finding]:
         yield check.failed("The webhook configuration has no CA certificate.", fix=fix)
     elif expiry <= state.at:
         yield check.failed(f"The webhook's CA certificate expired on {expiry:%Y-%m-%d}.", fix=fix)
-    elif expiry <= state.at + _EXPIRY_WARNING:
+    elif expiry <= state.at + EXPIRY_WARNING:
         yield check.warning(f"The webhook's CA certificate expires on {expiry:%Y-%m-%d}.", fix=fix)
     else:
         yield check.passed(f"The webhook's CA certificate is valid until {expiry:%Y-%m-%d}.")

@@ -94,7 +94,6 @@ PREVIOUS_WEBHOOK: Final = "homelab-autoscaler-validating-webhook-configuration"
 FIVE_SPOT_PROVIDER: Final = "spot-schedule-time-based"
 """The Deployment of 5-Spot's controller for TimeBasedSpotSchedules. It has no leader Lease."""
 _MIN_TIME: Final = datetime.min.replace(tzinfo=UTC)
-_NODE_LEASE_NAMESPACE: Final = "kube-node-lease"
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,7 +184,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     local_clock_skew = (datetime.now(UTC) - now).total_seconds()
     target = replace(target, operator_namespace=target.operator_namespace or find_operator_namespace(client))
     crds = _read_if_permitted(lambda: client.list(CrdWithSchemas).items)
-    leases = _read_if_permitted(lambda: client.list(Lease, _NODE_LEASE_NAMESPACE).items)
+    leases = _read_if_permitted(lambda: client.list(Lease, names.NODE_LEASE_NAMESPACE).items)
     groups, slots = list_in_pools(client, Group, target), list_in_pools(client, Node, target)
     schedules = _read_if_permitted(lambda: _list_schedules(client, target))
     # The webhook does not check slots in a namespace that has only Cluster API machines.

@@ -238,7 +238,7 @@ def _migrate_pod_spec(old: JsonObject, path: str, notes: list[str]) -> JsonObjec
             volume_path = f"{path}.volumes[{index}]"
             volumes.append(_keep_known_fields(_require_mapping(volume, volume_path), Volume, volume_path, notes))
         new["volumes"] = volumes
-    if new.get("priorityClassName") == "system-node-critical":
+    if new.get("priorityClassName") == names.FORBIDDEN_PRIORITY_CLASS:
         new["priorityClassName"] = "system-cluster-critical"
         notes.append(f'{path}.priorityClassName is now "system-cluster-critical", so it cannot preempt the operator')
     if new.get("serviceAccount") in PREVIOUS_OPERATOR_ACCOUNTS:

@@ -42,7 +42,7 @@ class Notifier:
     when the process stops, and are lost in a crash.
     """
 
-    name = "notices"
+    name = "notifications"
 
     def __init__(self, receiver: NotificationReceiver, clock: Clock) -> None:
         self._receiver = receiver

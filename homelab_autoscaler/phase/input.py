@@ -37,7 +37,7 @@ class ClaimKind(StrEnum):
     PENDING = "pending"
     BOOTING = "booting"
     READY = "ready"
-    DELETING = "marked"
+    DELETING = "deleting"
     TERMINAL = "terminal"
 
 

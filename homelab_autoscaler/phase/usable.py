@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
+from homelab_api.meta import join_first
 from homelab_api.v2alpha1 import PowerState
 
 if TYPE_CHECKING:
@@ -80,13 +81,8 @@ def describe_deletion(node: CoreNode) -> str | None:
 
 def describe_finalizers(node: CoreNode) -> str:
     """Return a message that lists the first few finalizers of a node."""
-    listed = ", ".join(
-        sanitize_message(name, _MAX_QUOTED_LENGTH) for name in node.metadata.finalizers[:_MAX_LISTED_FINALIZERS]
-    )
-    unlisted = len(node.metadata.finalizers) - _MAX_LISTED_FINALIZERS
-    if unlisted > 0:
-        listed += f" and {unlisted} more"
-    return f"waiting for finalizers {listed}"
+    finalizers = [sanitize_message(name, _MAX_QUOTED_LENGTH) for name in node.metadata.finalizers]
+    return f"waiting for finalizers {join_first(finalizers, _MAX_LISTED_FINALIZERS)}"
 
 
 def unusable_reason(

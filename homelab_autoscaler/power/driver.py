@@ -321,7 +321,7 @@ class Driver(ABC):
     """Controls one device for the duration of one Job.
 
     A driver raises `ConnectError` if a request did not reach the device, and another `PowerError` if it knows the
-    cause. Once a command was sent, only an explicit refusal is a `CommandRejectedError` or a `CredentialsError`. Any
+    cause. Once a command was sent, only an explicit rejection is a `CommandRejectedError` or a `CredentialsError`. Any
     other result is an `UnconfirmedError`. No wait for an answer is longer than `context.request_timeout()`.
 
     Args:

@@ -42,10 +42,10 @@ INITIAL_READ_TIMEOUT: Final = 30.0
 """Seconds for which the initial read is retried if the device is unreachable or does not know the state."""
 SETTLE_PERIOD: Final = 1.5
 """Seconds for which all readings must agree before a state is settled. A fast device is read three times in it."""
-REFUSAL_PERIOD: Final = 10.0
-"""Seconds for which the state is read after a refusal, because some devices execute a command that they refuse."""
+REJECTION_PERIOD: Final = 10.0
+"""Seconds for which the state is read after a rejection, because some devices execute a command that they reject."""
 TOGGLE_PAUSE: Final = 5.0
-"""Seconds without a change after which a temporarily refused toggle is repeated."""
+"""Seconds without a change after which a temporarily rejected toggle is repeated."""
 REPEAT_PERIOD: Final = 15.0
 """Seconds without a change after which a command with an unknown result is repeated. It doubles each time."""
 NO_RESPONSE_PERIOD: Final = 10.0
@@ -204,7 +204,7 @@ class PowerSwitcher:
             elif _is_temporary(error):
                 period = TOGGLE_PAUSE if self._driver.is_toggle(command) else 0.0
             else:
-                period = 0.0 if isinstance(error, NotSupportedError) else REFUSAL_PERIOD
+                period = 0.0 if isinstance(error, NotSupportedError) else REJECTION_PERIOD
             self._poll_interval, pause = pause, min(POLL_INTERVAL, pause * 2)
             if self._took_effect(command, target, error, period):
                 return
@@ -274,7 +274,7 @@ class PowerSwitcher:
             return self._is_settled()
         if self._state is DeviceState.POWERING_OFF:
             return command == self._driver.power_off and self._has_lasted(SETTLE_PERIOD)
-        # After a refusal, a network failure is the more likely reason for no response.
+        # After a rejection, a network failure is the more likely reason for no response.
         return isinstance(error, UnconfirmedError) and self._is_unresponsive(NO_RESPONSE_PERIOD)
 
     def _can_send(self, command: Callable[[], None], target: DeviceState, state: DeviceState | None) -> bool:

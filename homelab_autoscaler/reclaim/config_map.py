@@ -22,9 +22,10 @@ CONFIG_KEY: Final = "reclaim.toml"
 """The only key in the ConfigMap."""
 POLL_INTERVAL_MS: Final = 250
 """Default interval between process scans when kernel events are not available."""
-_MAX_COMM_BYTES: Final = 15
-_COMM_PREFIX: Final = "comm:"
-_ARGV_PREFIX: Final = "argv:"
+MAX_COMM_BYTES: Final = 15
+"""The kernel truncates a process name (`/proc/<pid>/comm`) to this many bytes."""
+COMM_PREFIX: Final = "comm:"
+ARGV_PREFIX: Final = "argv:"
 
 
 def split_patterns(patterns: Sequence[str]) -> tuple[list[str], list[str]]:
@@ -32,13 +33,13 @@ def split_patterns(patterns: Sequence[str]) -> tuple[list[str], list[str]]:
     process_names: list[str] = []
     substrings: list[str] = []
     for pattern in patterns:
-        if pattern.startswith(_COMM_PREFIX):
-            process_names.append(pattern.removeprefix(_COMM_PREFIX))
-        elif pattern.startswith(_ARGV_PREFIX):
-            substrings.append(pattern.removeprefix(_ARGV_PREFIX))
+        if pattern.startswith(COMM_PREFIX):
+            process_names.append(pattern.removeprefix(COMM_PREFIX))
+        elif pattern.startswith(ARGV_PREFIX):
+            substrings.append(pattern.removeprefix(ARGV_PREFIX))
         else:
             substrings.append(pattern)
-            if len(pattern.encode()) <= _MAX_COMM_BYTES:
+            if len(pattern.encode()) <= MAX_COMM_BYTES:
                 process_names.append(pattern)
     return list(dict.fromkeys(process_names)), list(dict.fromkeys(substrings))
 

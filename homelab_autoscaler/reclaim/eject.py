@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
+from homelab_api.meta import join_first
 from homelab_api.v2alpha1 import Reason, ReclaimCondition
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
@@ -254,8 +255,5 @@ def _progress_condition(
         return new_condition(condition_type, False, "StepFailed", failures)
     if not remaining:
         return new_condition(condition_type, True, "Gone")
-    text = ", ".join(remaining[:_MAX_LISTED])
-    if len(remaining) > _MAX_LISTED:
-        text += f" and {len(remaining) - _MAX_LISTED} more"
     reason = "GivenUp" if timed_out else "Leaving"
-    return new_condition(condition_type, False, reason, f"remaining: {text}")
+    return new_condition(condition_type, False, reason, f"remaining: {join_first(remaining, _MAX_LISTED)}")

@@ -176,7 +176,7 @@ class LeaveJobRunner:
         return current.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS) == attempt
 
     def _record_attempt(self, reclaim: NodeReclaim, attempt: str) -> None:
-        """Record an attempt number or `_DONE` on the NodeReclaim.
+        """Record an attempt number or `LEAVE_ATTEMPTS_DONE` on the NodeReclaim.
 
         The resourceVersion makes the patch fail for a former leader with outdated data, so that it starts no attempt.
         """

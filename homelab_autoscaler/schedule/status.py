@@ -190,8 +190,8 @@ def _scheduled_while_disabled(snapshot: ScheduleSnapshot) -> Condition:
 
 def _scheduled_outside_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Condition:
     schedule = snapshot.schedule
-    is_held = snapshot.rule.action is ScheduleAction.MAINTAIN
-    template = "the machine stays until {} answers" if is_held else "opens when {} is active"
+    keeps_machine = snapshot.rule.action is ScheduleAction.MAINTAIN
+    template = "the machine stays until {} answers" if keeps_machine else "opens when {} is active"
     text = _provider_text(snapshot, template) or "no upcoming window"
     if schedule.opens_at is not None:
         text = f"opens {format_window_time(schedule.opens_at, zone)}"

@@ -20,16 +20,16 @@ class ScheduleAction(StrEnum):
     """The action that a reconcile takes. The rules in `SCHEDULE_RULES` describe each one."""
 
     RECLAIM = "reclaim"
-    REMOVE_FOR_DELETION = "remove"
-    REMOVE_FOR_KILL_SWITCH = "kill"
-    REPORT_INVALID = "stand"
-    IDLE = "rest"
-    REMOVE_AFTER_GRACE_PERIOD = "end"
-    STAY_RECLAIMED = "hold"
+    REMOVE_FOR_DELETION = "remove_for_deletion"
+    REMOVE_FOR_KILL_SWITCH = "remove_for_kill_switch"
+    REPORT_INVALID = "report_invalid"
+    IDLE = "idle"
+    REMOVE_AFTER_GRACE_PERIOD = "remove_after_grace_period"
+    STAY_RECLAIMED = "stay_reclaimed"
     CREATE = "create"
     WAIT = "wait"
-    CONTINUE_REMOVAL = "leave"
-    MAINTAIN = "serve"
+    CONTINUE_REMOVAL = "continue_removal"
+    MAINTAIN = "maintain"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,6 +15,8 @@ from homelab_api import reserved_keys
 from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import SCHEDULE_PROVIDER_GROUP
 from homelab_api.meta import abbreviate
+from homelab_api.schema import DNS_SUBDOMAIN_PATTERN
+from homelab_autoscaler.reclaim.config_map import ARGV_PREFIX, COMM_PREFIX, MAX_COMM_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -79,14 +81,12 @@ MAX_LABEL_LENGTH: Final = 63
 _MAX_DOMAIN_LENGTH: Final = 253
 MAX_PATTERN_BYTES: Final = 256
 """Maximum length in bytes of a pattern, which is an entry of `killIfCommands`."""
-MAX_COMM_BYTES: Final = 15
-"""The kernel truncates a process name (`/proc/<pid>/comm`) to this many bytes."""
 SHORT_PATTERN_LENGTH: Final = 3
 """Patterns with fewer characters cause a warning, because they are likely to match unrelated processes."""
 
 # The Kubernetes syntax of a label value and of a DNS subdomain.
 _LABEL_VALUE: Final = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?")
-_DOMAIN: Final = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+_DOMAIN: Final = re.compile(DNS_SUBDOMAIN_PATTERN)
 _VERSION: Final = re.compile(r"v?(0|[1-9][0-9]*)([.](0|[1-9][0-9]*)){2}([-+][-+.0-9A-Za-z]{1,128})?")
 _VALUE_HINT: Final = "use at most 63 letters, digits, dashes, dots and underscores, with a letter or digit at each end"
 _KEY_HINT: Final = "use NAME or DOMAIN/NAME, such as example.com/rack, with at most 63 characters in NAME"
@@ -169,7 +169,7 @@ def validate_patterns(patterns: Sequence[str]) -> Iterator[FieldError]:
             problem, fix = "cannot match any process", "use a process name, or a part of its command line"
         elif text != text.strip():
             problem, fix = "begins or ends with whitespace", f'use "{prefix}{text.strip()}"'
-        elif prefix == "comm:" and len(text.encode(errors="replace")) > MAX_COMM_BYTES:
+        elif prefix == COMM_PREFIX and len(text.encode(errors="replace")) > MAX_COMM_BYTES:
             problem = f"is longer than the kernel's limit of {MAX_COMM_BYTES} bytes for a process name"
             fix = "shorten it, or use the prefix argv: to match the command line"
         else:
@@ -182,7 +182,7 @@ def _split_prefix(pattern: str) -> tuple[str, str]:
 
     `comm:` matches only the process name, and `argv:` only the command line.
     """
-    prefix = next((prefix for prefix in ("comm:", "argv:") if pattern.startswith(prefix)), "")
+    prefix = next((prefix for prefix in (COMM_PREFIX, ARGV_PREFIX) if pattern.startswith(prefix)), "")
     return prefix, pattern.removeprefix(prefix)
 
 

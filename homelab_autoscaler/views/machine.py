@@ -159,5 +159,5 @@ def _index_by(objects: Iterable[T], keys: Callable[[T], Iterable[str]]) -> dict[
 
 
 def _is_workload_pod(pod: Pod) -> bool:
-    finished = pod.status.phase in {"Succeeded", "Failed"}
+    finished = pod.ended
     return not finished and all(owner.kind != "DaemonSet" for owner in pod.metadata.owner_references)

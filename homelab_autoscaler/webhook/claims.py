@@ -12,6 +12,7 @@ from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
+from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.webhook.rejection import reject
@@ -104,8 +105,8 @@ class ClaimValidator:
             return
         if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
-        if slot.group and (refusal := why_claim_rejected(slot, self._get_group(slot.namespace, slot.group))):
-            yield FieldCause("spec.slotRef", f"Forbidden: {refusal}", "FieldValueForbidden")
+        if slot.group and (rejection := why_claim_rejected(slot, self._get_group(slot.namespace, slot.group))):
+            yield FieldCause("spec.slotRef", f"Forbidden: {rejection}", "FieldValueForbidden")
         for other in self._claims_of_slot(claim.namespace, claim.slot_name):
             if other.active and other.name != claim.name and not can_hand_over_to_user(other):
                 yield FieldCause(
@@ -123,7 +124,7 @@ class ClaimValidator:
             return
         if closed_schedule.kill_switch:  # The annotation cannot override the kill switch.
             reason = "the kill switch of its schedule is on"
-        elif claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true":
+        elif ignores_schedule(claim):
             return
         else:
             reason = (

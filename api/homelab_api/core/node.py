@@ -83,6 +83,12 @@ class CoreNode(KubeObject):
         return next((entry for entry in self.status.conditions if entry.type == condition_type), None)
 
     @property
+    def status_unknown(self) -> bool:
+        """Whether the node lifecycle controller set Ready to Unknown because the kubelet's heartbeat is missing."""
+        ready = self.condition("Ready")
+        return ready is not None and ready.status == "Unknown" and ready.reason == "NodeStatusUnknown"
+
+    @property
     def internal_ip(self) -> str:
         """The node's first InternalIP address, or "" if it has none. The API server accepts any text from a kubelet."""
         address = next((entry.address for entry in self.status.addresses if entry.type == INTERNAL_IP), "")

@@ -116,7 +116,8 @@ def _find_pools(cluster: Cluster, pool_names: list[str] | None) -> list[Group]:
     namespace = None if cluster.all_namespaces else cluster.single_namespace()
     groups = cluster.client.list(Group, namespace).items
     if not groups:
-        raise CommandError(f"no pools found in namespace {namespace}" if namespace else "no pools found")
+        where = f" in namespace {namespace}" if namespace else ""
+        raise CommandError(f"no pools found{where}. To create one, run `homelab-autoscaler init`.")
     return groups
 
 

@@ -12,6 +12,7 @@ import typer
 from rich.table import Table
 from rich.text import Text
 
+from homelab_api.conditions import find_condition
 from homelab_api.v2alpha1 import Node, SlotCondition
 from homelab_autoscaler.cli.app import App
 from homelab_autoscaler.cli.connection import (
@@ -137,7 +138,7 @@ def _print_rows(rows: list[dict[str, str]], *, show_namespace: bool) -> None:
 
 
 def _last_known_power(slot: Node) -> ProbeResult:
-    condition = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER), None)
+    condition = find_condition(slot.status.conditions, SlotCondition.POWER)
     if condition is None:
         return ProbeResult(ProbeOutcome.SKIPPED, "No power device has reported a state.")
     reported_power = {"True": PowerAction.ON, "False": PowerAction.OFF}.get(condition.status)

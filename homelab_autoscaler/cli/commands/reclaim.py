@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from homelab_api.conditions import find_condition
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import (
     DisplayStatus,
@@ -141,8 +142,7 @@ def _is_emptied(cluster: Cluster, machine: MachineObjects) -> bool:
         raise CommandError("it was returned")
     if node_reclaim.status.phase is not ReclaimPhase.HELD:
         return False
-    conditions = node_reclaim.status.conditions
-    pods_gone = next((entry for entry in conditions if entry.type == ReclaimCondition.PODS_GONE), None)
+    pods_gone = find_condition(node_reclaim.status.conditions, ReclaimCondition.PODS_GONE)
     if pods_gone is None:
         raise CommandError(
             f"the operator does not delete the pods of a protected node. Run `kubectl describe slot "

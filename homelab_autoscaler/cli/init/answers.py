@@ -97,8 +97,8 @@ def convert(driver: str, name: str, text: str) -> Any:
         raise UsageError(f'{driver}.{name} is "{text}", but must be {expected}') from None
 
 
-def contradicts(driver: str, current: JsonObject, wanted: JsonObject, prefix: str = "") -> bool:
-    """Return whether a field in `wanted` has another value in a driver's current settings."""
+def contradicts(driver: str, current: JsonObject, requested: JsonObject, prefix: str = "") -> bool:
+    """Return whether a field in `requested` has another value in a driver's current settings."""
 
     def differs(name: str, value: object) -> bool:
         if isinstance(value, dict):
@@ -106,7 +106,7 @@ def contradicts(driver: str, current: JsonObject, wanted: JsonObject, prefix: st
         actual = current.get(name, field_schema(driver, prefix + name).get("default"))
         return actual not in (value, f"http://{value}", f"https://{value}")
 
-    return any(differs(name, value) for name, value in wanted.items())
+    return any(differs(name, value) for name, value in requested.items())
 
 
 def read_secret_file(path: str, what: str) -> str:

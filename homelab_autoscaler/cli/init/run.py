@@ -365,8 +365,8 @@ class Init:
         if not (self._terminal.confirm(question, default=True) if self._options.apply is None else self._options.apply):
             return False
         missing_groups = {slot.group for slot in slots} - self._installation.groups.keys()
-        wanted: dict[type[KubeObject], set[str]] = {Group: missing_groups, Node: {slot.name for slot in slots}}
-        for kind, names in wanted.items():
+        needed: dict[type[KubeObject], set[str]] = {Group: missing_groups, Node: {slot.name for slot in slots}}
+        for kind, names in needed.items():
             for body in (*self._in_file, *self._to_write):
                 if body["kind"] == kind.resource.kind and body["metadata"]["name"] in names:
                     # With this annotation, a later `kubectl apply` of the file prints no warning.

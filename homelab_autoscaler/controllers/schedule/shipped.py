@@ -164,7 +164,7 @@ class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
         if isinstance(value, Answer):
             self._write(schedule, value, status_patch(schedule, value, now) | {"value": None, "validUntil": None})
             return now + interval if spec.enabled and self._server is not None else None
-        answer, held_until = evaluate_value(spec, status, value, now)
+        answer, delayed_until = evaluate_value(spec, status, value, now)
         patch = status_patch(schedule, answer, now)
         # If only the value has changed, skip the write, unless the stored status would expire before the next poll.
         next_poll_end = now + interval + _REFRESH_MARGIN
@@ -173,7 +173,7 @@ class PrometheusReconciler(_ShippedReconciler[PrometheusSpotSchedule]):
         if not stays_valid or patch != status.to_replacement_patch():
             patch |= {"value": f"{value:.12g}", "validUntil": format_time(valid_until.replace(microsecond=0))}
             self._write(schedule, answer, patch)
-        return min(now + interval, held_until or valid_until)
+        return min(now + interval, delayed_until or valid_until)
 
     def _read_value(self, schedule: PrometheusSpotSchedule) -> float | Answer:
         """Return the value of the query, or the answer if it does not depend on a value."""

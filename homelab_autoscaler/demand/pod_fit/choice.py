@@ -154,8 +154,8 @@ class _Fleet:
         if not allowed:
             keys = (names.ANNOTATION_WAKE_SLOT, names.ANNOTATION_WAKE_POOL)
             annotations = entry.pod.metadata.annotations
-            wanted = " and ".join(f'{key}="{abbreviate(annotations[key])}"' for key in keys if key in annotations)
-            return f"no machine with wake on demand matches {wanted}" if wanted else "the pools have no machines"
+            requested = " and ".join(f'{key}="{abbreviate(annotations[key])}"' for key in keys if key in annotations)
+            return f"no machine with wake on demand matches {requested}" if requested else "the pools have no machines"
         fitting, selected = self._fitting(entry.needs) & allowed, self.index.selected(entry.needs.rules) & allowed
         groups = (item.candidates, fitting & ~item.candidates, selected & ~fitting, allowed & ~selected)
         positions = list(islice(chain.from_iterable(map(members, groups)), _MAX_LISTED_MACHINES))

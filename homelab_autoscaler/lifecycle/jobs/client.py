@@ -216,7 +216,7 @@ class JobClient:
         pods = self._client.list(Pod, slot.namespace, label_selector=selector).items
         # Any kubelet can create a mirror pod with these labels.
         job_pods = [pod for pod in pods if names.ANNOTATION_MIRROR_POD not in pod.metadata.annotations]
-        running = [pod for pod in job_pods if pod.status.phase not in {"Succeeded", "Failed"}]
+        running = [pod for pod in job_pods if not pod.ended]
         if not running:
             return False
         job_refs = (pod.metadata.controller_owner() for pod in running)

@@ -53,9 +53,9 @@ _PROBLEM_POLL_DIVISOR: Final = 2  # Once it shows one.
 class RunStatus(StrEnum):
     """Whether a Job that has ended could have sent a power command."""
 
-    NEVER_RAN = "never"
-    MAY_HAVE_RUN = "maybe"
-    UNDETERMINED = "open"
+    NEVER_RAN = "never_ran"
+    MAY_HAVE_RUN = "may_have_run"
+    UNDETERMINED = "undetermined"
     """The pod is still terminating, so ask again later."""
 
 

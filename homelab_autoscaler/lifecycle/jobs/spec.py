@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.schema import DNS_SUBDOMAIN_PATTERN
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_autoscaler.claim.names import job_name, label_value, slot_labels
 from homelab_autoscaler.lifecycle.jobs.command import configure_driver_container, lan_affinity
@@ -33,7 +34,7 @@ _NONROOT_UID: Final = 65532
 _BEFORE_CONTAINER: Final = "before"
 _AFTER_CONTAINER: Final = "after"
 _MAX_EXCLUDED_NODES: Final = 256
-_NODE_NAME_PATTERN: Final = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+_NODE_NAME_PATTERN: Final = re.compile(DNS_SUBDOMAIN_PATTERN)
 """A DNS subdomain name (RFC 1123), as Kubernetes requires for Nodes."""
 _MAX_NODE_NAME_LENGTH: Final = 253
 _CONTROL_PLANE_TOLERATIONS: Final = tuple(

@@ -42,9 +42,9 @@ class Heartbeat(StrEnum):
     NOT_FOUND means that its Node does not exist, or that its Lease has been missing for less than `heartbeat_timeout`.
     """
 
-    STOPPED = "silent"
+    STOPPED = "stopped"
     ALIVE = "alive"
-    NOT_FOUND = "missing"
+    NOT_FOUND = "not_found"
     UNKNOWN = "unknown"
 
 
@@ -114,8 +114,7 @@ class HeartbeatTracker:
         """
         if node is None:
             return Heartbeat.NOT_FOUND
-        ready = node.condition("Ready")
-        node_unknown = ready is not None and ready.status == "Unknown" and ready.reason == "NodeStatusUnknown"
+        node_unknown = node.status_unknown
         if node_unknown and not verify_lease:
             return Heartbeat.STOPPED
         requested_at = self._clock.monotonic()

@@ -26,10 +26,10 @@ def record_meter_verdict(client: Client, slot: Node, verdict: MeterVerdict, ende
         ConflictError: The slot changed since it was read.
     """
     record = slot.status.meters or MeterRecord()
-    is_after_withdrawal = record.withdrawn_at is None or ended_at > record.withdrawn_at
-    if verdict.unreliable and (record.verified or is_after_withdrawal):
-        updated = MeterRecord(verified=[], withdrawn_at=ended_at if is_after_withdrawal else record.withdrawn_at)
-    elif verdict.verified and is_after_withdrawal:
+    is_after_reset = record.withdrawn_at is None or ended_at > record.withdrawn_at
+    if verdict.unreliable and (record.verified or is_after_reset):
+        updated = MeterRecord(verified=[], withdrawn_at=ended_at if is_after_reset else record.withdrawn_at)
+    elif verdict.verified and is_after_reset:
         updated = MeterRecord(verified=sorted(meter_ids(slot) & {*record.verified, *verdict.verified}))
     else:
         return

@@ -13,7 +13,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
-from homelab_api.meta import format_time
+from homelab_api.meta import format_time, join_first
 from homelab_api.v2alpha1 import OnDrainTimeout, SlotCondition
 from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle import events
@@ -94,7 +94,9 @@ class ShutdownDrainer:
             return f"node {snapshot.node_name} is not cordoned"
         pods, list_error = self._list_pods(snapshot)
         pod_names = [f"{pod.namespace}/{pod.name}" for pod in pods_to_wait_for(snapshot, pods)]
-        return f"node {snapshot.node_name} still has pods: {_summarize(pod_names)}" if pod_names else list_error
+        if not pod_names:
+            return list_error
+        return f"node {snapshot.node_name} still has pods: {join_first(pod_names, _MAX_LISTED)}"
 
     def is_disturbed(self, snapshot: SlotSnapshot) -> bool:
         """Return whether a drained Node has been uncordoned or has a pod that is not terminating. Writes nothing."""
@@ -197,7 +199,7 @@ class ShutdownDrainer:
             )
         if not problems:
             return DrainWait(requeue_at)
-        message = f"{_summarize(problems, separator='; ')}. {outlook}"
+        message = f"{join_first(problems, _MAX_LISTED, '; ')}. {outlook}"
         is_new = all(entry.reason != reason for entry in snapshot.slot.status.conditions)
         if is_new and reason != _PODS_NOT_EVICTED:
             self._recorder.event(snapshot.slot, "Warning", reason, message)
@@ -206,7 +208,7 @@ class ShutdownDrainer:
     def _warn_incomplete(self, snapshot: SlotSnapshot, problems: list[str], key: datetime) -> None:
         """Publish one warning per `key` if the power-off proceeds despite these problems."""
         if problems:
-            message = f"the drain of node {snapshot.node_name} timed out: {_summarize(problems, separator='; ')}"
+            message = f"the drain of node {snapshot.node_name} timed out: {join_first(problems, _MAX_LISTED, '; ')}"
             self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message, dedupe=(format_time(key),))
 
     def _wait_for_exit(self, snapshot: SlotSnapshot, forced_at: datetime) -> DrainWait | None:
@@ -236,7 +238,7 @@ class ShutdownDrainer:
             started_at = snapshot.now.replace(microsecond=0)
         limit = timedelta(seconds=self._settings.detach_wait)
         deadline = started_at + min(limit, shed_drain_timeout(snapshot) or limit)
-        details = f"node {node.name} is drained but still has volumes attached: {_summarize(attached)}"
+        details = f"node {node.name} is drained but still has volumes attached: {join_first(attached, _MAX_LISTED)}"
         if snapshot.now >= deadline:
             message = f"{details}. Powering off the machine anyway"
             self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, message)
@@ -272,10 +274,3 @@ class ShutdownDrainer:
             return "", False
         cause = first_error.message if first_error else "a webhook or another controller reverts the cordon"
         return f"cannot cordon node {node.name}: {cause}", first_error is not None and first_error.refused
-
-
-def _summarize(entries: list[str] | tuple[str, ...], separator: str = ", ") -> str:
-    """Join the first few entries and add the number of remaining ones."""
-    listed = separator.join(entries[:_MAX_LISTED])
-    more = len(entries) - _MAX_LISTED
-    return f"{listed} and {more} more" if more > 0 else listed

@@ -70,7 +70,7 @@ class _PodBlocker(NamedTuple):
 
 def needs_eviction(pod: Pod) -> bool:
     """Return whether a drain has to remove this pod."""
-    if pod.status.phase in {"Succeeded", "Failed"} or names.ANNOTATION_MIRROR_POD in pod.metadata.annotations:
+    if pod.ended or names.ANNOTATION_MIRROR_POD in pod.metadata.annotations:
         return False
     owner = pod.metadata.controller_owner()
     return owner is None or owner.kind != "DaemonSet"

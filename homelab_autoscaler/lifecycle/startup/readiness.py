@@ -139,9 +139,8 @@ def _label_node(
 ) -> str:
     """Apply the labels, annotations and providerID. Return an error message, which is "" on success."""
     if deps.protection_reason(snapshot):
-        node = (
-            mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node) or node
-        )  # This may end the protection.
+        # This may end the protection.
+        node = mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node) or node
     patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
     return _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)[1]
 

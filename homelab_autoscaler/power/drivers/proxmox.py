@@ -39,7 +39,7 @@ _TEMPORARY_REFUSAL: Final = re.compile(
 )
 """Errors that occur before a command reaches the guest. The configuration file is missing if the guest has moved."""
 _RESUMABLE_STATES: Final = frozenset({"paused", "prelaunch", "suspended"})
-"""The values of `qmpstatus` in which Proxmox refuses a shutdown."""
+"""The values of `qmpstatus` in which Proxmox rejects a shutdown."""
 _HA_MOVING_STATES: Final = frozenset({"migrate", "relocate", "fence", "recovery"})
 _HA_STARTING_STATES: Final = frozenset({"started", "request_start", "request_start_balance"})
 
@@ -180,7 +180,7 @@ class ProxmoxDriver(Driver):
             )
         try:
             body = self._http.request("POST", self._node_path(_STATUS_PATH, command), form=form)
-        except UnconfirmedError as error:  # Proxmox also refuses commands with HTTP 500.
+        except UnconfirmedError as error:  # Proxmox also rejects commands with HTTP 500.
             _raise_if_refused(str(error), error.device_text)
             raise
         task_id = json_text(body, "data")

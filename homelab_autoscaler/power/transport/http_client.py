@@ -280,7 +280,7 @@ class DeviceClient:
             CredentialsError: The device rejected the credentials, or its certificate is not trusted.
             BusyError: The device is temporarily unavailable.
             CommandRejectedError: The device returned another error.
-            UnconfirmedError: A command was sent, and the response is missing or is no explicit refusal.
+            UnconfirmedError: A command was sent, and the response is missing or is no explicit rejection.
         """
         response = self.exchange(requests.Request(method, path, data=form, json=body), command=command)
         return parse_response(self._address, response, self._context, command=command)

@@ -46,10 +46,10 @@ def evaluate_value(
         is_met = value < float(limit)
     if is_met != was_active and status.last_transition_time is not None:
         field, minimum = ("minOnTime", spec.min_on_time) if was_active else ("minOffTime", spec.min_off_time)
-        held_until = min(status.last_transition_time, now) + minimum
-        if now < held_until:
-            message = f"spec.{field} delays the next change until {format_time(held_until.replace(microsecond=0))}"
-            return Answer(was_active, ScheduleProviderReason.MINIMUM_TIME, message), held_until
+        delayed_until = min(status.last_transition_time, now) + minimum
+        if now < delayed_until:
+            message = f"spec.{field} delays the next change until {format_time(delayed_until.replace(microsecond=0))}"
+            return Answer(was_active, ScheduleProviderReason.MINIMUM_TIME, message), delayed_until
     side = spec.active_when.lower()
     if is_met:
         message = f"the value has been {side} {spec.threshold}, with a hysteresis of {spec.hysteresis}"

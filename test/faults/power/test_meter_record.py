@@ -64,7 +64,7 @@ def test_retry_does_not_trust_a_meter_that_the_failed_job_found_unreliable(clust
 
 
 @pytest.mark.usefixtures("claim")
-def test_probe_withdraws_the_record_while_the_node_is_ready_and_can_restore_it(cluster):
+def test_probe_clears_the_record_while_the_node_is_ready_and_can_restore_it(cluster):
     probe(cluster, "1", "off: plug: the machine is off")
     assert cluster.slot().status.meters.verified == []
     cluster.kill_operator()

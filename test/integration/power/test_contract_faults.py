@@ -118,7 +118,7 @@ def test_running_machine_keeps_its_power_if_the_meter_is_stuck_low(runner, devic
 
 
 @devices_with(Fault.REFUSAL_AFTER_COMMAND)
-def test_refused_command_that_takes_effect_is_a_success(runner, device, actions):
+def test_rejected_command_that_takes_effect_is_a_success(runner, device, actions):
     device.machine.rejects_after_command = True
     for action in actions:
         assert runner.switch(device, action) is ExitCode.DONE, runner.messages
@@ -161,7 +161,7 @@ def test_command_without_a_valid_reply_may_have_been_executed(
     ],
     ids=lambda reply: f"{reply[:3].decode()}-{len(reply)}",
 )
-def test_http_reply_that_is_no_explicit_refusal_leaves_the_result_open(runner, device, actions, few_polls, reply):
+def test_http_reply_that_is_no_explicit_rejection_leaves_the_result_open(runner, device, actions, few_polls, reply):
     device.machine.ignores_commands, device.command_reply = True, b"HTTP/1.1 " + reply
     assert runner.switch(device, actions[0]) is ExitCode.UNCONFIRMED, runner.messages
     assert len(device.commands()) == 1 or not device.has_button

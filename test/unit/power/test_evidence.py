@@ -210,7 +210,7 @@ def test_first_startup_behind_a_closed_relay_names_a_fix_that_works():
     assert (code, verdict) == (ExitCode.DONE, VERIFIED)
 
 
-def test_startup_withdraws_the_record_of_a_meter_that_misses_a_running_machine():
+def test_startup_clears_the_record_of_a_meter_that_misses_a_running_machine():
     code, message, verdict = World(meter=STUCK).run(PowerAction.ON, METERED, verified=True)
     assert (code, verdict) == (ExitCode.DONE, UNRELIABLE)
     assert "already on" in message

@@ -325,7 +325,7 @@ def test_unknown_result_is_not_a_success_if_the_device_cannot_report_the_state(d
     assert device.command_log == []
 
 
-def test_silence_after_a_refused_shutdown_does_not_count_as_off(device):
+def test_no_response_after_a_rejected_shutdown_does_not_count_as_off(device):
     device.no_response_means_off = True
     device.scripted_reads, device.power = [DeviceState.ON] * 3, DeviceState.NO_RESPONSE
     device.errors["off"] = CommandRejectedError("a password is required")

@@ -60,8 +60,8 @@ def claimed(call):
         ({"skipUntil": at("10:00:01")}, "wait", "10:00:01"),
         ({"skipUntil": at("10:00")}, "create", None),
         ({"skipUntil": at("09:59")}, "create", None),
-        ({"skipUntil": at("17:00"), "observed": claimed("Manual")}, "serve", None),
-        ({"skipUntil": at("17:00"), "observed": claimed("IncreaseSize")}, "serve", "17:00"),
+        ({"skipUntil": at("17:00"), "observed": claimed("Manual")}, "maintain", None),
+        ({"skipUntil": at("17:00"), "observed": claimed("IncreaseSize")}, "maintain", "17:00"),
     ],
 )
 def test_skip_lasts_until_window_end_spec_change_or_manual_claim(given, step, until):

@@ -22,7 +22,7 @@ import structlog
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
-from homelab_api.meta import format_time
+from homelab_api.meta import format_time, join_first
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
@@ -95,9 +95,7 @@ def _drain(
         return None
     if is_unschedulable(node):
         progress = cluster.evictor.step(node.name, pods, start)
-        detail = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS]) or "waiting for pods to terminate"
-        if (unlisted := len(progress.blocking_pods) - _MAX_LISTED_PODS) > 0:
-            detail += f" and {unlisted} more"
+        detail = join_first(progress.blocking_pods, _MAX_LISTED_PODS, "; ") or "waiting for pods to terminate"
         is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
     else:  # Do not evict pods yet, because they could be rescheduled to the same node.
         detail = f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"

@@ -28,11 +28,6 @@ CONTROL_PLANE_GROUP: Final = "controlplane.cluster.x-k8s.io"
 """API group of the control plane objects whose version the operator reads."""
 MACHINE_VERSIONS: Final = ("v1beta2", "v1beta1")
 """Supported versions of Machine, in order of preference."""
-BOOTSTRAP_GROUPS: Final = frozenset({"bootstrap.cluster.x-k8s.io", "k0smotron.io"})
-"""API groups allowed for bootstrap configs. Objects of other groups are never created or deleted."""
-INFRASTRUCTURE_GROUPS: Final = frozenset({"infrastructure.cluster.x-k8s.io", "k0smotron.io"})
-"""API groups allowed for infrastructure objects."""
-
 _CACHE_TTL: Final = 600.0
 _MISSING_KIND_TTL: Final = 5.0
 

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_autoscaler.runtime import ApiError, MergePatch
-from homelab_autoscaler.schedule.backend.capi.discovery import BOOTSTRAP_GROUPS, INFRASTRUCTURE_GROUPS
 from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
 from homelab_autoscaler.schedule.backend.capi.objects import (
     GroupKindVersion,
@@ -31,6 +30,7 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
     split_api_version,
     uid_metadata,
 )
+from homelab_autoscaler.schedule.validation import BOOTSTRAP_GROUPS, INFRASTRUCTURE_GROUPS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
