@@ -13,8 +13,8 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.slot_summary import SlotSummary, summarize_slots
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.views.models import Deadline
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
@@ -180,24 +180,24 @@ def powered_on_table(machines: list[PoweredOnMachine]) -> RenderableType:
 
 def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
     nodes = {node.name: node for node in snapshot.nodes}
-    for slot in snapshot.slots:
-        claims = [claim for claim in snapshot.claims if claim.slot_name == slot.name]
+    for machine in group_by_slot(snapshot):
+        slot = machine.slot
         # A claim is `committed` while its machine may be on.
-        committed = [claim for claim in claims if claim.committed and claim.status.node_name]
+        committed = [claim for claim in machine.claims if claim.committed and claim.status.node_name]
         node_name = next((claim.status.node_name for claim in committed), None) or slot.spec.kubernetes_node_name
         node = nodes.get(node_name)
         if wording.kubelet_reports_status(node):
             yield PoweredOnMachine(slot.name, node_name, ON, _describe_running_node(node))
             continue
         # The operator does not manage a slot that it does not support, so it cannot know that the machine is off.
-        reason = slot.spec.unsupported_reason or _reason_may_be_on(slot, node, claims, snapshot)
+        reason = slot.spec.unsupported_reason or _reason_may_be_on(machine, node)
         if reason:
             yield PoweredOnMachine(slot.name, node_name, MAYBE, reason)
 
 
-def _reason_may_be_on(slot: Node, node: CoreNode | None, claims: list[NodeClaim], snapshot: PoolSnapshot) -> str:
+def _reason_may_be_on(machine: MachineObjects, node: CoreNode | None) -> str:
     """Return why a machine without a kubelet heartbeat may still be on, or "" if nothing suggests that."""
-    jobs = [job for job in snapshot.jobs if (job.namespace, job_slot_name(job)) == (slot.namespace, slot.name)]
+    slot, claims, jobs = machine.slot, machine.claims, machine.jobs
     # The snapshot has no Leases, so it cannot confirm that the heartbeat has stopped.
     if any(needs_shutdown(claim, jobs, appears_off=False, record=PendingShutdown.read(slot)) for claim in claims):
         return "it was powered on for a claim, and no shutdown has been confirmed since"
@@ -207,7 +207,7 @@ def _reason_may_be_on(slot: Node, node: CoreNode | None, claims: list[NodeClaim]
         return "its last shutdown was not confirmed (PowerUnknown)"
     if node is None:
         return ""
-    keeps_node = slot.keeps_node(next((group for group in snapshot.groups if group.name == slot.group), None))
+    keeps_node = slot.keeps_node(machine.group)
     last_claim = slot.status.last_claim
     if keeps_node and (last_claim is None or last_claim.reason is not Reason.MACHINE_GONE):
         # The slot keeps its Node object while the machine is off, so a missing heartbeat is expected. MACHINE_GONE is

@@ -92,6 +92,16 @@ def test_node_name_recorded_in_claim_is_used_after_rename():
     assert listed(slots=[slot()], claims=[claim("ready", nodeName="old")], nodes=[node("old")]) == [("a", "old", "on")]
 
 
+def test_claim_does_not_affect_slot_of_same_name_in_another_namespace():
+    other = slot().to_json()
+    other["metadata"]["namespace"] = "office"
+    other["spec"]["kubernetesNodeName"] = "desk"
+    machines = listed(
+        slots=[slot(), Node.from_json(other)], claims=[claim("ready", nodeName="node-a")], nodes=[node(), node("desk")]
+    )
+    assert machines == [("a", "desk", "on"), ("a", "node-a", "on")]
+
+
 def test_node_without_slot_is_listed_only_if_it_has_slot_label():
     slot_label = {"infra.homecluster.dev/node": "a"}
     assert listed(nodes=[node(**slot_label), node("other")]) == [("", "node-a", "on")]
