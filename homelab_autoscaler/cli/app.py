@@ -14,7 +14,7 @@ import typer
 import tzdata
 
 from homelab_autoscaler import package_version
-from homelab_autoscaler.cli.help import Command, CommandGroup, did_you_mean
+from homelab_autoscaler.cli.help import CommandGroup, LeafCommand, did_you_mean
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -134,7 +134,7 @@ class RootGroup(CommandGroup):
     def shell_complete(self, ctx: Any, incomplete: str) -> Any:
         """Complete the name of a command without importing any of them."""
         del ctx
-        placeholders = [Command(name, short_help=summary) for name, _, summary in self.summaries()]
+        placeholders = [LeafCommand(name, short_help=summary) for name, _, summary in self.summaries()]
         overview = CommandGroup(commands=placeholders, params=self.params)
         return overview.shell_complete(typer.Context(overview), incomplete)
 
@@ -156,7 +156,7 @@ class App(typer.Typer):
 
     def command(self, name: str | None = None, **options: Any) -> Callable[[_Function], _Function]:
         """Return a decorator that registers a function as a command."""
-        return super().command(name, cls=Command, **options)
+        return super().command(name, cls=LeafCommand, **options)
 
 
 app = App(RootGroup, name="homelab-autoscaler")

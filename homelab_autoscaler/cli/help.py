@@ -50,7 +50,7 @@ def argument_name(argument: Any) -> str:
     return (name if argument.required else f"[{name}]") + ("..." if argument.nargs == -1 else "")
 
 
-def _write_help(command: Command | CommandGroup, ctx: Any, formatter: Any) -> None:
+def _write_help(command: LeafCommand | CommandGroup, ctx: Any, formatter: Any) -> None:
     description, examples = split_examples(command.help)
     formatter.write_text(as_invoked(description))
     if examples:
@@ -83,8 +83,8 @@ def _without_python_types(flag: str) -> str:
     return re.sub(r" str$", " string", re.sub(r"<(?:list\[)?(.+?)(?: range)?\]?>", r"\1", flag))
 
 
-class Command(TyperCommand):
-    """A command with kubectl-style help."""
+class LeafCommand(TyperCommand):
+    """A command without subcommands, with kubectl-style help."""
 
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
         """Return the words of the usage line after the command's name."""

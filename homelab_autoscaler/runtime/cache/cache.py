@@ -97,33 +97,29 @@ class Cache:
         """
         with self._lock:
             key = (kind, namespace)
-            informer: Informer[T] | None = self._informers.get(key)
-            if informer is not None:
-                if transform is not None:
-                    informer.set_transform(transform)
-                existing = informer.store.indexers()
-                requested = indexers or {}
-                informer.add_indexers(
-                    {name: func for name, func in requested.items() if existing.get(name) is not func}
-                )
-                return informer
-            informer = Informer(
-                kind,
-                self._make_source(kind, namespace),
-                self._clock,
-                namespace=namespace,
-                indexers=indexers,
-                transform=transform,
-                options=self._options,
-                on_error=lambda error: self._notify_error(kind, error),
-                unreadable_observers=self._unreadable_observers,
-                rng=random.Random(self._rng.random()),  # noqa: S311 - only used for jitter
-                resync_factor=self._rng.uniform(1 - RESYNC_JITTER, 1 + RESYNC_JITTER),
-            )
+            is_new = key not in self._informers
+            informer: Informer[T] = self._create_informer(kind, namespace) if is_new else self._informers[key]
+            if transform is not None:
+                informer.set_transform(transform)
+            existing, requested = informer.store.indexers(), indexers or {}
+            informer.add_indexers({name: func for name, func in requested.items() if existing.get(name) is not func})
             self._informers[key] = informer
-            if self._stop is not None:
+            if is_new and self._stop is not None:
                 self._start(informer, self._stop)
             return informer
+
+    def _create_informer(self, kind: type[T], namespace: str | None) -> Informer[T]:
+        return Informer(
+            kind,
+            self._make_source(kind, namespace),
+            self._clock,
+            namespace=namespace,
+            options=self._options,
+            on_error=lambda error: self._notify_error(kind, error),
+            unreadable_observers=self._unreadable_observers,
+            rng=random.Random(self._rng.random()),  # noqa: S311 - only used for jitter
+            resync_factor=self._rng.uniform(1 - RESYNC_JITTER, 1 + RESYNC_JITTER),
+        )
 
     def start_watch(
         self,

@@ -58,7 +58,9 @@ class DynamicWatch(Generic[T]):
         self._on_change = on_change
         # The kind can have thousands of large objects, such as pods, so they must be listed in pages.
         options = replace(options or ReflectorOptions(), consistent_first_list=True)
-        self.informer = Informer(kind, source, clock, transform=transform, options=options, on_error=self._fail)
+        self.informer = Informer(kind, source, clock, options=options, on_error=self._fail)
+        if transform is not None:
+            self.informer.set_transform(transform)
         self.informer.add_handler(self._handle_event, direct=True)
 
     def wait_for_sync(self, timeout: float) -> bool:

@@ -50,8 +50,6 @@ class Informer(Generic[T]):
         source: Lists and watches the objects.
         clock: Used for backoff and resyncs.
         namespace: The namespace that `source` covers, or None for all. It does not filter anything itself.
-        indexers: Index functions by name.
-        transform: Applied to each object before it is stored. It must be idempotent and keep the metadata.
         options: The options of the reflector.
         on_error: Called after each failed list or watch.
         unreadable_observers: Called with each object that could not be read completely.
@@ -66,8 +64,6 @@ class Informer(Generic[T]):
         clock: Clock,
         *,
         namespace: str | None = None,
-        indexers: Mapping[str, Indexer[T]] | None = None,
-        transform: Transform | None = None,
         options: ReflectorOptions | None = None,
         on_error: Callable[[Exception], None] | None = None,
         unreadable_observers: Sequence[UnreadableObserver] = (),
@@ -77,10 +73,10 @@ class Informer(Generic[T]):
         self.kind = kind
         self._resync_factor = resync_factor
         self.namespace = namespace
-        self.store: Store[T] = Store(kind, indexers)
+        self.store: Store[T] = Store(kind)
         self.lister: Lister[T] = Lister(self.store, self._await_start)
         self._clock = clock
-        self._transform = transform
+        self._transform: Transform | None = None
         self._reflector = Reflector(source, self, kind.resource, clock, options=options, on_error=on_error, rng=rng)
         # Serializes store updates and handler registration, so that a new handler gets each event exactly once.
         self._lock = threading.RLock()
@@ -164,6 +160,8 @@ class Informer(Generic[T]):
 
     def set_transform(self, transform: Transform) -> None:
         """Set the function that is applied to each object before it is decoded and stored.
+
+        The function must be idempotent and keep the metadata.
 
         Raises:
             ValueError: A different transform is already set, or the informer has started.

@@ -90,8 +90,6 @@ class ApiListWatch(ListWatch):
         kind: type[KubeObject],
         *,
         namespace: str | None = None,
-        label_selector: str | None = None,
-        field_selector: str | None = None,
         inactivity: float = INACTIVITY_TIMEOUT,
         list_timeout: float = LIST_TIMEOUT,
     ) -> None:
@@ -99,14 +97,12 @@ class ApiListWatch(ListWatch):
         self._clock = clock
         self._kind = kind
         self._path = collection_path(kind.resource, namespace)
-        self._selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
         self._inactivity_timeout = inactivity
         self._list_timeout = list_timeout
 
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
         """Request one page of objects."""
         query = {
-            **self._selectors,
             "limit": limit or None,
             "continue": continue_token or None,
             # The server rejects a resourceVersion together with a continue token, which contains its own version.
@@ -124,7 +120,6 @@ class ApiListWatch(ListWatch):
     def watch(self, *, resource_version: str, timeout_seconds: int, initial_events: bool) -> Watch:
         """Open a watch with bookmarks enabled."""
         query: dict[str, str | int | bool | None] = {
-            **self._selectors,
             "watch": True,
             "allowWatchBookmarks": True,
             "resourceVersion": resource_version or None,

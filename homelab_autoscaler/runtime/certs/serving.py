@@ -8,13 +8,11 @@ import tempfile
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
-from pydantic import Field
 
 from homelab_api.core.admission import ValidatingWebhookConfiguration
-from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
 from homelab_autoscaler.runtime.certs.mutual import read_ca_file
 from homelab_autoscaler.runtime.certs.pki import (
     CA_LIFETIME,
@@ -32,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_api.core import Secret
+    from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.metrics import Metrics
@@ -40,23 +39,6 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _WRITE_ATTEMPTS: Final = 5
-
-
-class MutatingWebhookConfiguration(KubeObject):
-    """Which requests the API server sends to mutating webhooks."""
-
-    resource: ClassVar[ResourceInfo] = ResourceInfo(
-        "admissionregistration.k8s.io",
-        "v1",
-        "MutatingWebhookConfiguration",
-        "mutatingwebhookconfigurations",
-        namespaced=False,
-    )
-
-    webhooks: list[JsonObject] = Field(default_factory=list)
-
-
-_ConfigurationKind = type[ValidatingWebhookConfiguration] | type[MutatingWebhookConfiguration]
 
 
 class _LoadedCertificate(NamedTuple):
@@ -166,7 +148,6 @@ class ManagedCertificatesOptions:
         secret: Name of the Secret with the CA and the certificate. All replicas share it.
         names: DNS names and IP addresses of the server.
         validating: ValidatingWebhookConfigurations whose `caBundle` is kept up to date.
-        mutating: MutatingWebhookConfigurations whose `caBundle` is kept up to date.
         ca_lifetime: Lifetime of the CA. It is replaced after two thirds of that time.
         certificate_lifetime: Lifetime of the certificate. It is renewed after two thirds of that time.
         interval: Seconds between checks.
@@ -176,7 +157,6 @@ class ManagedCertificatesOptions:
     secret: str
     names: Sequence[str]
     validating: Sequence[str] = ()
-    mutating: Sequence[str] = ()
     ca_lifetime: timedelta = CA_LIFETIME
     certificate_lifetime: timedelta = timedelta(days=90)
     interval: float = 60.0
@@ -271,13 +251,11 @@ class ManagedCertificates(_ServingCertificate):
     def _inject(self, bundle: bytes) -> None:
         encoded_bundle = base64.b64encode(bundle).decode()
         for name in self._options.validating:
-            self._inject_into(ValidatingWebhookConfiguration, name, encoded_bundle)
-        for name in self._options.mutating:
-            self._inject_into(MutatingWebhookConfiguration, name, encoded_bundle)
+            self._inject_into(name, encoded_bundle)
 
-    def _inject_into(self, kind: _ConfigurationKind, name: str, encoded_bundle: str) -> None:
+    def _inject_into(self, name: str, encoded_bundle: str) -> None:
         try:
-            configuration: ValidatingWebhookConfiguration | MutatingWebhookConfiguration = self._client.get(kind, name)
+            configuration = self._client.get(ValidatingWebhookConfiguration, name)
         except NotFoundError:
             log.warning("webhook configuration not found", name=name)
             return
@@ -290,7 +268,7 @@ class ManagedCertificates(_ServingCertificate):
                     {"op": "add", "path": f"/webhooks/{index}/clientConfig/caBundle", "value": encoded_bundle},
                 ]
         if operations:
-            self._client.patch(kind, name, None, JsonPatch(operations))  # Cluster-scoped, so the namespace is None.
+            self._client.patch(ValidatingWebhookConfiguration, name, None, JsonPatch(operations))
 
 
 def _is_usable(pair: KeyPair) -> bool:

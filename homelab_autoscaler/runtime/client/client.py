@@ -29,7 +29,6 @@ from homelab_autoscaler.runtime.errors import (
 )
 
 if TYPE_CHECKING:
-    import random
     from collections.abc import Callable, Iterable, Iterator
 
     from homelab_api.core import Pod
@@ -73,7 +72,6 @@ class Client:
         retry: The retry policy.
         timeout: The timeout of one attempt in seconds.
         write_check: Called before each write attempt. It raises to block the write, for example if leadership is lost.
-        rng: The source of jitter.
     """
 
     def __init__(
@@ -86,7 +84,6 @@ class Client:
         retry: RetryPolicy | None = None,
         timeout: float = DEFAULT_TIMEOUT,
         write_check: Callable[[], None] | None = None,
-        rng: random.Random | None = None,
     ) -> None:
         self.config = config
         self._field_manager = field_manager
@@ -97,7 +94,6 @@ class Client:
             retry=retry or RetryPolicy(),
             timeout=timeout,
             write_check=write_check,
-            rng=rng,
         )
         self._write_observers: list[WriteObserver] = []
         self._unreadable_observers: list[UnreadableObserver] = []

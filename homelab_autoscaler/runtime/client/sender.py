@@ -109,14 +109,13 @@ class Sender:
         retry: RetryPolicy,
         timeout: float,
         write_check: Callable[[], None] | None,
-        rng: random.Random | None,
     ) -> None:
         self.transport = transport
         self._clock = clock
         self._retry = retry
         self._timeout = timeout
         self._write_check = write_check
-        self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
+        self._rng = random.Random()  # noqa: S311 - only used for jitter
         self._closing = StopSignal()
         self.request_checks: list[RequestCheck] = []
         self.response_observers: list[ResponseObserver] = []

@@ -208,7 +208,7 @@ class EventRecorder:
                 self._clock.sleep(wait, stop)
             except ApiError as error:
                 # No warning is needed if the Event already exists, or if its namespace is gone or being deleted.
-                is_expected = error.reason in {"AlreadyExists", "NotFound"} or "being terminated" in error.message
+                is_expected = error.reason in {"AlreadyExists", "NotFound"} or error.namespace_terminating
                 log = _log.debug if is_expected else _log.warning
                 log("API server rejected event", reason=event.reason, error=str(error))
                 if event.once is None or error.reason != "AlreadyExists":

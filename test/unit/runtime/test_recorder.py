@@ -223,7 +223,8 @@ def test_event_is_dropped_after_twelve_attempts(world):
 @pytest.mark.requirement("RUNTIME-86")
 def test_denied_event_is_not_retried(world):
     w = world().start()
-    w.api.fail = [ForbiddenError("namespace ns is being terminated", status=403)]
+    details = {"causes": [{"reason": "NamespaceTerminating"}]}
+    w.api.fail = [ForbiddenError("namespace ns is being terminated", status=403, details=details)]
     with structlog.testing.capture_logs() as logs:
         w.record()
         w.settled()

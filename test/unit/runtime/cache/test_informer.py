@@ -20,12 +20,15 @@ from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, MutationDe
 
 
 class Harness:
-    def __init__(self, kind=CoreNode, **options):
+    def __init__(self, kind=CoreNode, indexers=None, transform=None, **options):
         self.clock = FakeClock()
         self.source = FakeSource(kind.resource)
         self.informer = Informer(
             kind, self.source, self.clock, options=ReflectorOptions(streaming_list=False), **options
         )
+        self.informer.add_indexers(indexers or {})
+        if transform is not None:
+            self.informer.set_transform(transform)
         self.stop = StopSignal()
         self.thread = threading.Thread(target=self.informer.run, args=(self.stop,))
         self.events = []

@@ -89,9 +89,9 @@ class FaultyServer(RuleBasedStateMachine):
             self.source,
             self.clock,
             options=ReflectorOptions(streaming_list=self.streaming, page_size=3),
-            indexers={"label": lambda node: node.metadata.labels.values()},
             rng=random.Random(1),
         )
+        self.informer.add_indexers({"label": lambda node: node.metadata.labels.values()})
         self.informer.add_handler(self.checker)
         self.stop = StopSignal()
         self.thread = threading.Thread(target=self.informer.run, args=(self.stop,))
