@@ -12,6 +12,7 @@ metadata:
     {{- include "homelab-autoscaler.labels" . | nindent 4 }}
 spec:
   serverName: {{ $serverName }}
+  {{- /* Deprecated, but the Traefik 2 of older k3s releases lacks its successor rootCAs. */}}
   rootCAsSecrets: [homelab-autoscaler-web-ui]
 {{- end }}
 {{- if and .Values.webUI.httpRoute.enabled .Values.webUI.httpRoute.caConfigMap }}

@@ -87,8 +87,8 @@ class SignInAuth(Authenticator):
 
     async def _sign_in(self, request: web.Request) -> web.Response:
         form = _SignInForm(request, await request.post())
-        if not form.validate():
-            return _page(request, next(iter(form.errors.values()))[0], HTTPStatus.BAD_REQUEST)
+        if not form.token.validate(form):  # The middleware has checked the CSRF token.
+            return _page(request, form.token.errors[0], HTTPStatus.BAD_REQUEST)
         token = form.token.data or ""
         user = await self._new_tokens.find_user(token)
         if user is None:

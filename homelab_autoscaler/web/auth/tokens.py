@@ -71,7 +71,7 @@ class ClusterAccess:
         status = self.reviewer.client.create_json(TokenReview, {"spec": {"token": token}}, namespace=None).status
         if not status.authenticated:
             return None
-        parts = {part: status.user[part] for part in ("uid", "groups", "extra") if part in status.user}
+        parts: JsonObject = {part: status.user[part] for part in ("uid", "groups", "extra") if part in status.user}
         return {"user": status.user.get("username", ""), **parts}
 
 
