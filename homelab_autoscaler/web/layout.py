@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _NOTICE: Final = "notice"
 """The session key, and the query parameter that asks for the notice. A live update of a page must not consume it."""
-_MAX_SESSION_LENGTH: Final = 2450
+_MAX_SESSION_LENGTH: Final = 2300
 """After encryption, the session and the other response headers must fit in 4 KiB."""
 _NOTICE_LENGTHS: Final = (600, 300, 150, 60, 12)
 

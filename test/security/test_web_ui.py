@@ -11,7 +11,7 @@ from doc_snippets import documented_commands
 from harness.schedule import ALWAYS_CLOSED
 from installed.cluster import OPERATOR_NAMESPACE, ROOT
 from installed.secured import SecuredCluster
-from installed.web import PROXY_SECRET, WebClient, nginx
+from installed.web import PROXY_SECRET, CookieClient, nginx
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
@@ -81,7 +81,7 @@ class Site:
     def sign_in(self, name, *roles, **options):
         """Create a user and return their browser."""
         username = self.create_user(name, *roles, **options)
-        browser = WebClient(self.proxy.port, login=name)
+        browser = CookieClient(self.proxy.port, login=name)
         if self.mode == "token":
             assert browser.sign_in(self.tokens[name]).status == 303
         browser.username = username
@@ -275,7 +275,7 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
 def test_token_from_the_guide_signs_in_and_acts(site):
     commands = documented_commands("guides/web-ui-access.md", "kubectl")
     token = [site.cluster.kubectl(*line.split()[1:]) for line in commands if "phone" in line][-1].stdout
-    machine, browser = site.add_machine("guide"), WebClient(site.proxy.port)
+    machine, browser = site.add_machine("guide"), CookieClient(site.proxy.port)
     assert browser.sign_in(token).status == 303
     act(site, browser, api("machines", machine, "claim"))
 
@@ -297,10 +297,10 @@ def test_cookie_of_the_longest_token_passes_nginx(site):
     ]
     token = with_padding((MAX_TOKEN_LENGTH - len(with_padding(1))) * 3 // 4)
     assert MAX_TOKEN_LENGTH - 4 <= len(token) <= MAX_TOKEN_LENGTH
-    browser = WebClient(site.proxy.port)
+    browser = CookieClient(site.proxy.port)
     assert browser.sign_in(token).status == 303
     response = browser.post_form("/dashboard/pools/homelab-pools/pool/unfreeze", csrf_token=browser.csrf_token())
-    assert response.status != 502
+    assert response.status == 303, "the cookie with the notice fits too"
     assert browser.page().status == 200
 
 
@@ -325,15 +325,17 @@ def test_forged_proxy_headers_are_rejected(site):
         (403, [secret, ("Remote-User", f"system:serviceaccount:{OPERATOR_NAMESPACE}:{WEB_ACCOUNT}")]),
         (403, [secret, ("Remote-User", "root\xff")]),
     ):
-        assert WebClient(site.backend_port, headers).post_json(path).status == status, headers
+        assert CookieClient(site.backend_port, headers).post_json(path).status == status, headers
     forged = [root, ("Remote-Groups", "family"), secret]
-    assert WebClient(site.proxy.port, forged).post_json(path).status == 401
-    assert WebClient(site.proxy.port, forged, login="eve").post_json(path).status == 403
+    assert CookieClient(site.proxy.port, forged).post_json(path).status == 401
+    assert CookieClient(site.proxy.port, forged, login="eve").post_json(path).status == 403
     assert site.objects(NodeClaim, machine) == []
 
-    act(site, WebClient(site.proxy.port, login="child"), path)
+    act(site, CookieClient(site.proxy.port, login="child"), path)
     token = site.cluster.client.request_token(OPERATOR_NAMESPACE, WEB_ACCOUNT, 600)
-    assert WebClient(site.backend_port, {"Authorization": f"Bearer {token}"}).request("/api/v1/summary").status == 200
+    assert (
+        CookieClient(site.backend_port, {"Authorization": f"Bearer {token}"}).request("/api/v1/summary").status == 200
+    )
 
 
 @pytest.mark.requirement("SEC-211")

@@ -1,17 +1,16 @@
 """The web UI with sign-in on a sample homelab, and an HTTP client that uses it as a program or as a browser would."""
 
 import contextlib
-import http.client
 import json
 import re
 from dataclasses import replace
 from html import unescape
 from pathlib import Path
-from types import SimpleNamespace
 from urllib.parse import urlencode
 
 import yaml
 from http_helpers import TIMEOUT_SECONDS, run_in_thread
+from installed.web import CookieClient
 
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.runtime.recorder import CoreSink, EventRecorder
@@ -66,26 +65,24 @@ class WebClient:
     """Sends a bearer token, and keeps the session cookie."""
 
     def __init__(self, port, token):
-        self.port, self.headers = port, {"Authorization": f"Bearer {token}"}
+        self.headers = {"Authorization": f"Bearer {token}"}
+        self._client = CookieClient(port, self.headers, tls=False)
 
-    def request(self, method, path, body=None, content_type="application/json"):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)) as server:
-            server.request(method, path, body, self.headers | {"Content-Type": content_type})
-            response = server.getresponse()
-            text = response.read().decode()
-        if cookie := response.headers["Set-Cookie"]:
-            self.headers["Cookie"] = cookie.partition(";")[0]
-        document = json.loads(text) if response.headers["Content-Type"] == "application/json" else None
-        return SimpleNamespace(status=response.status, text=text, json=document, headers=response.headers)
+    def request(self, path, body=None, content_type="application/json"):
+        """Send a GET request, or a POST request if there is a body."""
+        data = body.encode() if isinstance(body, str) else body
+        response = self._client.request(path, {"Content-Type": content_type}, data)
+        response.json = json.loads(response.text) if response.headers["Content-Type"] == "application/json" else None
+        return response
 
     def get(self, path):
-        return self.request("GET", path)
+        return self.request(path)
 
     def preview(self, path):
         return self.get(f"/api/v1/{path}")
 
     def act(self, path, body=None):
-        return self.request("POST", f"/api/v1/{path}", json.dumps({} if body is None else body))
+        return self.request(f"/api/v1/{path}", json.dumps({} if body is None else body))
 
     def menu(self, key, page="/dashboard"):
         """Return the URLs of a menu's entries by their labels. The label of a link ends with an ellipsis."""
@@ -101,7 +98,7 @@ class WebClient:
         """Post a form, follow the redirect, and return the response with the unescaped text of its page."""
         token = re.search(r'name="csrf_token"[^>]* value="([^"]+)"', self.get("/dashboard").text)[1]
         body = urlencode(fields | {"csrf_token": token})
-        response = self.request("POST", url, body, "application/x-www-form-urlencoded")
+        response = self.request(url, body, "application/x-www-form-urlencoded")
         response.text = unescape(
             self.get(response.headers["Location"]).text if response.status == 303 else response.text
         )

@@ -314,7 +314,7 @@ def test_bad_request_gets_a_clear_error_and_changes_nothing(homelab, alice, path
         return [homelab.plane.client.list(path)["items"] for path in paths]
 
     before = objects()
-    response = alice.request("POST", f"/api/v1/{path}", body)
+    response = alice.request(f"/api/v1/{path}", body)
     assert (response.status, objects()) == (status, before)
     assert error in response.json["error"]
 

@@ -3,7 +3,7 @@
 import pytest
 from aiohttp import web
 from http_helpers import run_in_thread
-from installed.web import WebClient
+from installed.web import CookieClient
 
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.web.auth import csrf_field, local
@@ -33,7 +33,7 @@ def dashboard(control_plane):
 
 
 def open_start_url(dashboard):
-    browser = WebClient(dashboard.port, tls=False)
+    browser = CookieClient(dashboard.port, tls=False)
     response = browser.page(dashboard.auth.start_path)
     assert (response.status, response.headers["Location"]) == (303, "/dashboard")
     return browser
@@ -41,7 +41,7 @@ def open_start_url(dashboard):
 
 @pytest.mark.requirement("SEC-216")
 def test_only_clients_with_the_secret_can_read_or_act(dashboard):
-    stranger = WebClient(dashboard.port, tls=False)
+    stranger = CookieClient(dashboard.port, tls=False)
     for path in ("/dashboard", "/dashboard?secret=", "/dashboard?secret=%ff", f"{dashboard.auth.start_path}x"):
         assert stranger.page(path).status == 401, path
     assert stranger.post_json(ACT, headers={"Authorization": "Bearer wrong"}).status == 401

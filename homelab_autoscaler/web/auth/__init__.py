@@ -12,8 +12,8 @@
 See docs/security/threat-model.md.
 """
 
-from homelab_autoscaler.web.auth.csrf import CsrfForm, csrf_field
+from homelab_autoscaler.web.auth.csrf import csrf_field
 from homelab_autoscaler.web.auth.middleware import current_user, is_authorized
 from homelab_autoscaler.web.auth.user import User
 
-__all__ = ["CsrfForm", "User", "csrf_field", "current_user", "is_authorized"]
+__all__ = ["User", "csrf_field", "current_user", "is_authorized"]

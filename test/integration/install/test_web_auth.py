@@ -13,7 +13,7 @@ import pytest
 from aiohttp import web
 from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
-from installed.web import PROXY_SECRET, WebClient
+from installed.web import PROXY_SECRET, CookieClient
 
 from homelab_api.core import Secret
 from homelab_autoscaler.cli.errors import UsageError
@@ -132,7 +132,7 @@ def test_bearer_token_is_required_over_tls_and_the_reader_role_shows_all_namespa
 
 @pytest.mark.requirement("SEC-213")
 def test_session_works_on_another_replica_and_ends_with_a_sign_out(cluster, site):
-    token, browser = new_token(cluster, "phone"), WebClient(site.port)
+    token, browser = new_token(cluster, "phone"), CookieClient(site.port)
     link = browser.page("/dashboard/machines/a/b").headers["Location"]
     response = browser.sign_in(f" {token[:50]}\n{token[50:]}\n", link.removeprefix(SIGN_IN))
     assert response.headers["Location"] == "/dashboard/machines/a/b"
@@ -140,7 +140,7 @@ def test_session_works_on_another_replica_and_ends_with_a_sign_out(cluster, site
     assert {"HttpOnly", "Secure", "SameSite=Lax", "Path=/", f"Max-Age={SESSION_SECONDS}"} <= attributes
     assert token[-40:] not in str(response.headers)
     with replica(cluster, plaintext=True) as other:
-        assert ":phone " in WebClient(other.port, tls=False, **browser.cookies).page().text
+        assert ":phone " in CookieClient(other.port, tls=False, **browser.cookies).page().text
 
     assert browser.post_form(SIGN_OUT).status == 403
     assert browser.page().status == 200
@@ -150,7 +150,7 @@ def test_session_works_on_another_replica_and_ends_with_a_sign_out(cluster, site
 
 
 def test_sign_in_explains_bad_tokens_and_redirects_only_to_the_web_ui(cluster, site):
-    browser, token = WebClient(site.port), new_token(cluster, "redirected")
+    browser, token = CookieClient(site.port), new_token(cluster, "redirected")
     for bad, message in {"": "not a token", "é": "not a token", "wrong": "rejected", "x" * 9000: "2000 char"}.items():
         response = browser.sign_in(bad)
         assert (response.status in {400, 403}, message in response.text) == (True, True), response.text
@@ -163,7 +163,7 @@ def test_sign_in_explains_bad_tokens_and_redirects_only_to_the_web_ui(cluster, s
 @pytest.mark.requirement("SEC-213")
 @pytest.mark.parametrize("cause", ["revoked", "expired"])
 def test_session_and_its_stream_end(cluster, site, cause):
-    browser = WebClient(site.port)
+    browser = CookieClient(site.port)
     browser.sign_in(new_token(cluster, cause))
     with browser.open("/live") as live:
         assert live.readline() == b":\n"
@@ -178,7 +178,7 @@ def test_session_and_its_stream_end(cluster, site, cause):
 
 @pytest.mark.requirement("SEC-218")
 def test_invalid_tokens_wait_in_one_queue_that_sessions_do_not_use(cluster, site, monkeypatch):
-    browser, identify = WebClient(site.port), ClusterAccess.identify
+    browser, identify = CookieClient(site.port), ClusterAccess.identify
     browser.sign_in(new_token(cluster, "patient"))
     started, proceed = [], threading.Event()
 
@@ -191,7 +191,7 @@ def test_invalid_tokens_wait_in_one_queue_that_sessions_do_not_use(cluster, site
     monkeypatch.setattr(ClusterAccess, "identify", slow_identify)
     monkeypatch.setattr("homelab_autoscaler.web.auth.tokens._REVIEW_LOCK_TIMEOUT", 0.1)
     with ThreadPoolExecutor(8) as pool:
-        flood = [pool.submit(WebClient(site.port, {"Authorization": f"Bearer flood{n}"}).page) for n in range(8)]
+        flood = [pool.submit(CookieClient(site.port, {"Authorization": f"Bearer flood{n}"}).page) for n in range(8)]
         eventually(lambda: sum(each.done() for each in flood) == 7, TIMEOUT_SECONDS, what="all but one gave up")
         assert browser.page().status == 200
         proceed.set()
@@ -203,7 +203,7 @@ def test_session_outlasts_an_outage_of_the_api_server(cluster, site, monkeypatch
     def fail(*_):
         raise TransportError("connection refused", sent=False)
 
-    browser = WebClient(site.port)
+    browser = CookieClient(site.port)
     browser.sign_in(new_token(cluster, "outage"))
     with monkeypatch.context() as patch:
         patch.setattr(ClusterAccess, "identify", fail)
@@ -219,10 +219,10 @@ def test_proxy_secret_is_read_for_each_request_and_streams_end(cluster, tmp_path
     binding = ("--clusterrole=homelab-autoscaler-viewer", "--group=web:b,c", f"--namespace={POOLS_NAMESPACE}")
     cluster.kubectl("create", "rolebinding", "proxied", *binding)
     with replica(cluster, proxy=parse_proxy_flags(str(file), "X-User", "X-Groups", "|", "web:")) as site:
-        proxy = WebClient(site.port, {SECRET_HEADER: PROXY_SECRET, "X-User": "ada", "X-Groups": "a|b,c"})
+        proxy = CookieClient(site.port, {SECRET_HEADER: PROXY_SECRET, "X-User": "ada", "X-Groups": "a|b,c"})
         assert proxy.page().status == 503
         file.write_text("")
-        assert WebClient(site.port, {SECRET_HEADER: "", "X-User": "ada"}).page().status == 503
+        assert CookieClient(site.port, {SECRET_HEADER: "", "X-User": "ada"}).page().status == 503
         file.write_text(f"{PROXY_SECRET}\n")
         after_cache_expiry(site, lambda: proxy.page().text.startswith("web:ada True "), "the group's role applies")
         with proxy.open("/live") as live:

@@ -80,7 +80,7 @@ def nginx(folder, backend_port, *, forward_auth):
             process.kill()
 
 
-class WebClient:
+class CookieClient:
     """Sends requests to a local port and keeps cookies. It follows no redirects and verifies no certificate.
 
     Args:
