@@ -50,6 +50,7 @@ DENIED = [
     *((target, {"spec": {"drainTimeout": "0s"}}) for target in ("nodeclaims", CLAIM)),
     ("nodeclaims", {"spec": {"request": {"call": "IncreaseSize"}}}),
     ("nodereclaims", {"spec": {"scheduledMachine": "other"}}),
+    ("nodereclaims", {"spec": {"nodeUid": "other"}}),
     (CLAIM, annotate(names.ANNOTATION_END_REASON, "KillSwitch")),
     (POOL, {"spec": {"maxSize": 77}}),
     (ENABLED, {"spec": {"enabled": False}}),

@@ -282,7 +282,7 @@ def test_token_from_the_guide_signs_in_and_acts(site):
 
 @only_in("token")
 def test_cookie_of_the_longest_token_passes_nginx(site):
-    site.create_user("long", "viewer")
+    site.create_user("long", "admin", namespace="cellar")
 
     def with_padding(length):
         spec = {"audiences": [*audiences, "x" * length]}
@@ -299,7 +299,7 @@ def test_cookie_of_the_longest_token_passes_nginx(site):
     assert MAX_TOKEN_LENGTH - 4 <= len(token) <= MAX_TOKEN_LENGTH
     browser = CookieClient(site.proxy.port)
     assert browser.sign_in(token).status == 303
-    response = browser.post_form("/dashboard/pools/homelab-pools/pool/unfreeze", csrf_token=browser.csrf_token())
+    response = browser.post_form("/dashboard/pools/cellar/neighbour/freeze?for=1h", csrf_token=browser.csrf_token())
     assert response.status == 303, "the cookie with the notice fits too"
     assert browser.page().status == 200
 
