@@ -141,7 +141,7 @@ SCALE_DOWNS: Final = tuple(
     ClaimSource(call=call, description="Cluster Autoscaler", never_powers_on=True, cancelled_first=True)
     for call in (Call.DELETE_NODES, Call.DECREASE_TARGET_SIZE)
 )
-"""homelab-autoscaler 0.2 overwrites a claim's call with the scale-down call, and then deletes the claim.
+"""homecluster-dev/homelab-autoscaler overwrites a claim's call with the scale-down call, and then deletes the claim.
 
 Until it is deleted, such a claim keeps a running machine on.
 """

@@ -96,7 +96,7 @@ def end_reason(claim: NodeClaim) -> Reason:
     """Return why the claim was released, as recorded in its `end-reason` annotation.
 
     Without a valid annotation, a user is assumed to have deleted the claim, and the reason is DeletedByHand. The
-    exception is a claim on which homelab-autoscaler 0.2 has recorded a scale-down.
+    exception is a claim on which homecluster-dev/homelab-autoscaler has recorded a scale-down.
     """
     value = claim.metadata.annotations.get(names.ANNOTATION_END_REASON, "")
     if value in RELEASE_REASONS:

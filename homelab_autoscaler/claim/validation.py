@@ -1,4 +1,4 @@
-"""Finds mistakes in a claim's spec that the CRD has to accept, because homelab-autoscaler 0.2 may have stored them."""
+"""Finds mistakes in a claim's spec. The CRD accepts them, because homecluster-dev/homelab-autoscaler stores them."""
 
 from __future__ import annotations
 

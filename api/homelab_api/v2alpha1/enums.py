@@ -60,9 +60,9 @@ class Call(StrEnum):
     MAINTENANCE = "Maintenance"
     """The operator, for a machine that has been off for longer than its pool's `maintenance.afterOff`."""
     DELETE_NODES = "DeleteNodes"
-    """A scale-down that homelab-autoscaler 0.2 recorded on the claim. Such a claim never powers a machine on."""
+    """A scale-down that homecluster-dev/homelab-autoscaler recorded. Such a claim never powers a machine on."""
     DECREASE_TARGET_SIZE = "DecreaseTargetSize"
-    """A cancelled scale-up that homelab-autoscaler 0.2 recorded. Such a claim never powers a machine on."""
+    """A cancelled scale-up that homecluster-dev/homelab-autoscaler recorded. Such a claim never powers a machine on."""
 
 
 class SlotPhase(StrEnum):
@@ -200,7 +200,7 @@ class Reason(StrEnum):
     SUPERSEDED = "Superseded"
     SLOT_DELETED = "SlotDeleted"
     EMERGENCY_RECLAIM = "EmergencyReclaim"
-    # Only homelab-autoscaler 0.2 writes these two.
+    # Only homecluster-dev/homelab-autoscaler writes these two.
     SHUTDOWN_JOB_FAILED = "ShutdownJobFailed"
     SHUTDOWN_JOB_TIMEOUT = "ShutdownJobTimeout"
 

@@ -175,4 +175,4 @@ def test_commands_name_the_fix_while_upstream_crds_are_installed(capsys):
             "freeze pool --for 1h",
         ):
             _, _, errors = run(plane, capsys, *command.split())
-            assert "CRDs are probably those of homelab-autoscaler 0.2. Install or upgrade" in errors, command
+            assert "CRDs are probably those of homecluster-dev/homelab-autoscaler. Install" in errors, command
