@@ -62,11 +62,15 @@ def test_status_and_explain_show_state_and_reason(lab, claimed):
 
 
 @pytest.mark.slow
-def test_claiming_a_claimed_slot_is_rejected_and_names_existing_claim(lab, claimed):
-    rejected = lab.cli("claim", "rack-1", check=False)
+def test_claiming_again_without_duration_keeps_the_claim_and_removes_its_expiry(lab, claimed):
+    assert f'nodeclaim "{claimed}" unchanged' in lab.cli("claim", "rack-1").stdout
 
-    assert rejected.returncode == 1
-    assert f'slot "rack-1" already has the active claim "{claimed}" in phase "ready"' in rejected.stderr
+    lab.cli("claim", "rack-1", "--for", "2h")
+    lab.cli("claim", "rack-1", "--wait")
+    assert "expiresAt" in lab.get("nodeclaim", claimed)["spec"]
+
+    assert "lasts until it is released" in lab.cli("claim", "rack-1").stdout
+    assert "expiresAt" not in lab.get("nodeclaim", claimed)["spec"]
 
 
 @pytest.mark.exhaustive
