@@ -217,6 +217,10 @@ class Settings(BaseModel):
         """
         return self.job_timeout + _extra_job_timeout(timeout_seconds)
 
+    def registration_timeout(self, timeout_seconds: float | None) -> float:
+        """Return the seconds from a power-on until the node must register, for a slot with this `timeoutSeconds`."""
+        return self.effective_job_timeout(timeout_seconds) + self.registration_wait
+
     def extra_provision_time(self, max_node_provision_time: timedelta | None) -> float:
         """Return the seconds by which a pool's `maxNodeProvisionTime` exceeds `boot_budget`, or 0."""
         seconds = max_node_provision_time.total_seconds() if max_node_provision_time else 0.0

@@ -183,7 +183,7 @@ def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
 
 def _may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
     """Return whether a machine that powered on directly after its shutdown could still be booting."""
-    boot_time = settings.effective_job_timeout(snapshot.slot.spec.startup_timeout) + settings.registration_wait
+    boot_time = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
     return record.since is not None and snapshot.now <= record.since + timedelta(seconds=boot_time)
 
 

@@ -185,8 +185,7 @@ def _has_no_heartbeat_since_power_request(node: CoreNode, claim: NodeClaim) -> b
 
 
 def _registration_timeout(deps: Dependencies, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
-    job_timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
-    return timedelta(seconds=job_timeout + deps.settings.registration_wait + extra_seconds)
+    return timedelta(seconds=deps.settings.registration_timeout(snapshot.slot.spec.startup_timeout) + extra_seconds)
 
 
 def _wait_for_registration(

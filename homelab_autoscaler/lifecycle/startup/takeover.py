@@ -67,9 +67,7 @@ def find_inherited_startup(snapshot: SlotSnapshot, settings: Settings) -> Inheri
     if snapshot.power is PowerState.ON:
         return None  # The machine has finished booting, so no startup is left to take over.
     group = snapshot.group
-    registration_timeout = (
-        settings.effective_job_timeout(snapshot.slot.spec.startup_timeout) + settings.registration_wait
-    )
+    registration_timeout = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
     registration_timeout += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
     for claim in _predecessors(snapshot):
         for job in _startup_jobs(snapshot, claim):
