@@ -66,6 +66,7 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
     An activation is counted when the phase changes from off or pending to booting. A direct change to ready counts too,
     because the operator may have been down during the boot. So does the boot of a reclaimed machine that was returned
     while off. A machine that becomes ready again after a cordon or an aborted drain was never off and is not counted.
+    Neither is a startup that begins and fails between two status writes.
 
     Args:
         status: The slot's status as read. The caller must make the write conditional on it.

@@ -284,8 +284,8 @@ def _is_locked(pool: PoolClient, machine: str) -> bool:
 _BLOCKED_AT_GATE = {"startup_taints": (READINESS_TAINT,), "startup_taints_clear": None}
 _NEVER_BOOTS = {"dead": True}
 
-# The status counts only the startups that a reconcile saw. One that is cancelled between two reconciles is missed.
-_ACTIVATION_PATHS = (r"slot .*status\.(activations.*|recentActivations.*)",)
+# The status counts only the startups that a reconcile saw. One that ends between two reconciles is missed.
+ACTIVATION_PATHS = (r"slot .*status\.(activations.*|recentActivations.*)",)
 
 LIFECYCLE_SCENARIOS = (
     Scenario(boot, wait_for_end=wait_until_ready),
@@ -300,8 +300,8 @@ LIFECYCLE_SCENARIOS = (
         # The Waiting condition is set only if a reconcile happens before the lock timeout ends.
         benign=(r"slot .*status\.lastClaim.*", r"claim by-hand status\.conditions\.Waiting.*"),
     ),
-    Scenario(claim_deleted_at_readiness_gate, machine=_BLOCKED_AT_GATE, benign=_ACTIVATION_PATHS),
-    Scenario(claim_deleted_before_node_registers, machine=_NEVER_BOOTS, benign=_ACTIVATION_PATHS),
+    Scenario(claim_deleted_at_readiness_gate, machine=_BLOCKED_AT_GATE, benign=ACTIVATION_PATHS),
+    Scenario(claim_deleted_before_node_registers, machine=_NEVER_BOOTS, benign=ACTIVATION_PATHS),
     # No Node ever registers, so there is no shutdown to settle. Each attempt waits for the full Job timeout, even if
     # the Job ends early.
     Scenario(
@@ -310,10 +310,16 @@ LIFECYCLE_SCENARIOS = (
         settings={"job_timeout": 12.0, "registration_wait": 1.0, "power_off_wait": 0.5},
         rounds=3,
     ),
-    Scenario(startup_job_fails_three_times, slot={"startup": "fails"}, settings={"power_off_wait": 0.5}, rounds=3),
+    Scenario(
+        startup_job_fails_three_times,
+        slot={"startup": "fails"},
+        settings={"power_off_wait": 0.5},
+        rounds=3,
+        benign=ACTIVATION_PATHS,
+    ),
     Scenario(node_metadata, before=boot, rounds=2),
     Scenario(configured_metadata, before=boot, rounds=2),
-    Scenario(manual_request_renewed, slot={"startup": "fails"}, rounds=3, virtual_only=True),
+    Scenario(manual_request_renewed, slot={"startup": "fails"}, rounds=3, virtual_only=True, benign=ACTIVATION_PATHS),
     Scenario(slot_deletion, before=boot),
     Scenario(
         suspend,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from harness.owner import RECLAIM_COMMANDS, MachineOwner
-from harness.scenarios.lifecycle import Scenario, boot
+from harness.scenarios.lifecycle import ACTIVATION_PATHS, Scenario, boot
 from harness.scenarios.schedules import wait_until_active_and_ready
 from harness.schedule import ALWAYS_OPEN, ScheduleClient
 from homelab_api import names
@@ -91,6 +91,6 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
         machine={"boot_seconds": 3.0},
         group={"manualPowerOn": {"keepFor": "3m"}},
         # The boot is counted only if a reconcile saw the machine shutting down and its Node not Ready.
-        benign=(r"slot .*status\.(activations.*|recentActivations.*)",),
+        benign=ACTIVATION_PATHS,
     ),
 )

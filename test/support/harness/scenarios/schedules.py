@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
-from harness.scenarios.lifecycle import Scenario, wait_until_off, wait_until_ready
+from harness.scenarios.lifecycle import ACTIVATION_PATHS, Scenario, wait_until_off, wait_until_ready
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN, LONG_OVERRIDE, ScheduleClient
 from harness.schedule_provider import NOT_READY, REFERENCE, ThirdPartyProvider
 from harness.shipped_schedules import create_provider
@@ -331,6 +331,7 @@ SCHEDULE_SCENARIOS: Final = (
         scheduled_startups_fail,
         wait_for_end=_off_in_phase("Inactive"),
         slot={"startup": "fails"},
+        benign=ACTIVATION_PATHS,
         rounds=3,
         virtual_only=True,
     ),
