@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Annotated, Final, Self
+from typing import TYPE_CHECKING, Annotated, Any, Final, Self
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from pydantic.alias_generators import to_camel
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from datetime import timedelta
     from zoneinfo import ZoneInfo
 
-    from pydantic_core import ErrorDetails
 
 MAX_REASON_LENGTH: Final = 120
 """Leaves room for the user's name in the 200 characters that a condition quotes."""
@@ -58,7 +57,7 @@ class ActionRequest(BaseModel):
         return [field.alias or name for name, field in cls.model_fields.items()]
 
     @classmethod
-    def _describe(cls, error: ErrorDetails) -> str:
+    def _describe(cls, error: Any) -> str:
         value = abbreviate(repr(error["input"]))
         if not error["loc"]:
             return f"the body {value} is not a JSON object. Send {{}} for an action without fields."
