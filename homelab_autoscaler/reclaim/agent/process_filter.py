@@ -43,7 +43,7 @@ class ProcessFilter:
     """
 
     def __init__(self, proc: str = "/proc", *, match_pods: bool = False, own_args: bytes = b"") -> None:
-        self._proc = proc
+        self.proc = proc
         self._match_pods = match_pods
         self._own_pids = {os.getpid()}
         if own_args:
@@ -54,11 +54,11 @@ class ProcessFilter:
         pids: set[int] = set()
         pid = os.getppid()
         while pid > 1:
-            process = read_process(self._proc, pid)
+            process = read_process(self.proc, pid)
             if process is None or own_args not in process.cmdline:
                 break
             pids.add(pid)
-            stat = read_stat(self._proc, pid)
+            stat = read_stat(self.proc, pid)
             if stat is None:
                 break
             pid = stat.parent
@@ -72,7 +72,7 @@ class ProcessFilter:
         """Return whether the process is this machine's kubelet or container runtime. A pod can only copy the name."""
         if not _DAEMONS.fullmatch(process.comm):
             return False
-        cgroups = read_cgroup(self._proc, process.pid)
+        cgroups = read_cgroup(self.proc, process.pid)
         return cgroups is not None and (self._match_pods or not _POD_CGROUP.search(cgroups))
 
     def ignore_reason(self, pid: int) -> str | None:
@@ -80,9 +80,9 @@ class ProcessFilter:
 
         A process that has already exited is ignored, because its origin can no longer be checked.
         """
-        stat = read_stat(self._proc, pid)
-        cgroups = read_cgroup(self._proc, pid)
-        process = read_process(self._proc, pid)
+        stat = read_stat(self.proc, pid)
+        cgroups = read_cgroup(self.proc, pid)
+        process = read_process(self.proc, pid)
         if stat is None or cgroups is None or process is None or not stat.alive:
             return "it has exited"
         if stat.is_kernel_thread:
@@ -99,8 +99,8 @@ class ProcessFilter:
         """Return why the agent cannot see the host's processes, or None if it can."""
         if os.getpid() == 1:
             return "it runs in its own PID namespace (set hostPID: true on the pod)"
-        init_process = read_process(self._proc, 1)
-        cgroups = read_cgroup(self._proc, 1)
+        init_process = read_process(self.proc, 1)
+        cgroups = read_cgroup(self.proc, 1)
         if init_process is None or cgroups is None:
             return "/proc is mounted with hidepid, which hides other users' processes (run the agent as root)"
         if not self._match_pods and _POD_CGROUP.search(cgroups):
@@ -114,13 +114,13 @@ class ProcessFilter:
         the owner's containers.
         """
         for _ in range(_MAX_ANCESTORS):
-            stat = read_stat(self._proc, pid) if pid > 1 else None
+            stat = read_stat(self.proc, pid) if pid > 1 else None
             if stat is None:
                 return None
             if _DAEMONS.fullmatch(stat.comm):
                 return f"{stat.comm.decode(errors='replace')} started it"
             if _SHIMS.fullmatch(stat.comm):
-                shim = read_process(self._proc, pid)
+                shim = read_process(self.proc, pid)
                 counts_as_owners = self._match_pods or shim is None or not _POD_SHIM_ARGS.search(shim.cmdline)
                 return None if counts_as_owners else "the container runtime started it for a pod"
             pid = stat.parent

@@ -30,7 +30,6 @@ SOURCES: Final = ("events", "polling", "nothing")
 """The ways in which processes can be detected, as reported in the metrics."""
 _RATE_SAMPLE_PERIOD: Final = 1.0
 """Minimum seconds over which the event rate is measured."""
-_PROC: Final = "/proc"
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +92,7 @@ class ProcessWatcher:
         self._use_events = events
         self._pause_on_match = pause_on_match
         self._tuning = tuning or WatcherTuning()
-        self._table = ProcessTable(_PROC)
+        self._table = ProcessTable(process_filter.proc)
         self._events: KernelEvents | None = None
         self._wake_fd = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
         self._requested_config = AgentConfig()
@@ -191,7 +190,7 @@ class ProcessWatcher:
         if batch.lost:  # The kernel dropped events, so a new process may have been missed.
             self._needs_full_scan = True
         for pid in batch.pids:
-            process = read_process(_PROC, pid)
+            process = read_process(self._filter.proc, pid)
             if process is not None:
                 self._check_process(process)
         self._fall_back_if_overloaded(batch)

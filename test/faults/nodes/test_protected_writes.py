@@ -207,5 +207,5 @@ def test_only_the_node_writer_and_the_removal_of_a_reclaim_request_write_to_node
         for path in root.rglob("*.py")
         if re.search(r"\.(patch|delete|create|update)\w*\(\s*CoreNode", path.read_text())
     }
-    user_commands_and_docstrings = {"cli/commands/reclaim.py", "runtime/__init__.py"}
+    user_commands_and_docstrings = {"actions/reclaims.py", "runtime/__init__.py"}
     assert writers - user_commands_and_docstrings == {"lifecycle/node/writer.py", "reclaim/request.py"}

@@ -19,10 +19,11 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.actions import reclaims
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
-from homelab_autoscaler.cli.commands import reclaim as cli_reclaim
-from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.runtime.errors import TransportError
 
@@ -142,9 +143,10 @@ def test_manual_return_resets_return_count(cluster):
 @pytest.mark.requirement("RECLAIM-14")
 def test_reclaim_command_ignores_same_named_node_of_another_cluster(cluster):
     elsewhere = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "host"}}}
-    with pytest.raises(CommandError, match="is not in the cluster"):
-        cli_reclaim._reclaim_capi_machine(
-            cluster.client, ScheduledMachine.from_json(scheduled_machine_body("web", "v1beta2") | elsewhere), ""
+    with pytest.raises(ActionError, match="is not in the cluster"):
+        reclaims.reclaim(
+            Actor(cluster.client, cluster.clock),
+            ScheduledMachine.from_json(scheduled_machine_body("web", "v1beta2") | elsewhere),
         )
     assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.get(CoreNode, "host", None).metadata.annotations
 
@@ -179,7 +181,7 @@ def scheduled_condition(cluster):
 
 
 def return_by_command(cluster):
-    cli_reclaim._reenable_schedules(cluster.client, [cluster.scheduled_machine("web")])
+    reclaims.return_machine(Actor(cluster.client, cluster.clock), cluster.scheduled_machine("web"))
 
 
 def return_by_annotation(cluster):
@@ -193,7 +195,7 @@ def return_by_annotation(cluster):
 def test_gitops_sync_does_not_undo_manual_reclaim(cluster, return_machine):
     cluster.start_machine(keep_nodes=True)
     return_by_annotation(cluster)  # Set before the reclaim, so it must not end that reclaim.
-    cli_reclaim._reclaim_capi_machine(cluster.client, cluster.scheduled_machine("web"), "a game")
+    reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.scheduled_machine("web"), "a game")
     for _ in range(3):
         cluster.run(30)
         cluster.apply_schedule("web", schedule={"enabled": True})
@@ -267,7 +269,7 @@ def test_explain_shows_reclaim_reason_and_return_command(cluster, monkeypatch, c
     cluster.start()
     cluster.until("running", cluster.is_machine_ready)
     assert "web is Active" in explain_output()
-    cli_reclaim._reclaim_capi_machine(cluster.client, cluster.scheduled_machine("web"), "a [/game]")
+    reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.scheduled_machine("web"), "a [/game]")
     cluster.run(30)
     for expected in ("reclaimed manually at 2026", "a [/game]", "homelab-autoscaler return sm/web"):
         assert expected in explain_output()

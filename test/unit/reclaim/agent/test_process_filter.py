@@ -134,7 +134,7 @@ def test_process_in_pod_cgroup_is_ignored_unless_match_pods_is_set(start_process
 def test_pod_process_named_kubelet_does_not_disable_a_pattern(fake_proc, watch_with_config, eventually):
     fake_proc.add(70, "kubelet", groups=f"0::/kubepods/{POD}\n", line="kubelet\0/opt/idea/")
     owners = fake_proc.add(71, "java", line="java\0/opt/idea/main.jar")
-    options = {"process_filter": fake_proc.process_filter, "proc": str(fake_proc.root), "events": False}
+    options = {"process_filter": fake_proc.process_filter, "events": False}
     with watch_with_config(AgentConfig((), (b"/opt/idea/",), 0.02), **options) as running:
         eventually(lambda: running.matches or running.dropped_patterns)
     assert running.matches == [(owners, "/opt/idea/")]
