@@ -68,7 +68,7 @@ def parse_duration(text: str) -> timedelta:
     if len(text) > MAX_SCALAR_LENGTH:
         raise ValueError(f'duration "{abbreviate(text)}" is too long: use a value such as "90s" or "12m10s"')
     if not _DURATION.fullmatch(text):
-        raise ValueError(f'duration "{text}" is invalid: use a number with a unit, such as "90s" or "12m10s"')
+        raise ValueError(f'duration "{text}" is invalid: use the units s, m and h, such as "90s", "12m10s" or "48h"')
     seconds = sum(float(number) * _SECONDS_PER_UNIT[unit] for number, unit in _DURATION_PART.findall(text))
     if seconds > _MAX_DURATION_SECONDS:
         raise ValueError(f'duration "{text}" is too large: use less than 292 years')

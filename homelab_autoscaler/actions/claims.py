@@ -62,10 +62,17 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool 
         ActionError: Another source has claimed the machine, or its schedule or a power cut forbids a claim.
     """
     existing = find_manual_claim(actor.client, slot)
-    # The claim of a manual power-on must expire, so a claim without an end replaces it.
+    # When the machine was powered on manually, the operator created a claim whose expiry cannot be removed. To keep the
+    # machine on indefinitely, create a new claim.
     if existing is None or (expires_at is None and source_of(existing) is MANUAL_POWER_ON):
-        return _create_claim(actor, slot, expires_at, force=force)
-    return _update_expiry(actor, existing, expires_at)
+        outcome = _create_claim(actor, slot, expires_at, force=force)
+    else:
+        outcome = _update_expiry(actor, existing, expires_at)
+        outcome.warn(frozen_pool_warning(actor, slot, expires_at))
+    outcome.summary = (
+        f"{slot.name} is claimed until {actor.format_time(expires_at) if expires_at else 'it is released'}"
+    )
+    return outcome
 
 
 def find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
@@ -99,9 +106,13 @@ def _create_claim(actor: Actor, slot: Node, expires_at: datetime | None, *, forc
         )
     expiry = f"; {_describe_expiry(actor, expires_at)}" if expires_at else ""
     outcome = Outcome([f'nodeclaim "{created.name}" created for {slot.name}{expiry}'], written=created)
-    outcome.warn(unreconciled_slots_warning(client, [slot], slot.namespace) or frozen_pool_warning(client, slot, now))
+    outcome.warn(
+        unreconciled_slots_warning(client, [slot], slot.namespace) or frozen_pool_warning(actor, slot, expires_at)
+    )
     if slot.spec.unsupported_reason:
-        outcome.warn(f"{slot.name} is not powered on or off: {slot.spec.unsupported_reason}. {UNREADABLE_FIX}.")
+        outcome.warn(
+            f"the operator does not power {slot.name} on or off: {slot.spec.unsupported_reason}. {UNREADABLE_FIX}."
+        )
     return outcome
 
 
@@ -138,7 +149,7 @@ def _outside_window_annotations(slot: Node, closed_schedule: ClosedSchedule | No
         return {}
     if closed_schedule.kill_switch or not force:
         rejection = ActionError if closed_schedule.kill_switch else ClosedWindowError
-        raise rejection(f"cannot claim {slot.name}: {closed_schedule.message.rstrip('.')}.")
+        raise rejection(f"cannot claim {slot.name}: {closed_schedule.explanation.rstrip('.')}.")
     return {ANNOTATION_OUTSIDE_WINDOW: "true"}
 
 
@@ -160,6 +171,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     slot = find_slot(client, target)
     if slot and (failed := _delete_renewable_claim(client, slot)):
         outcome.messages.append(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
+        outcome.summary = f"{slot.name} is released. The operator stops trying to boot it"
     shed = ShedRecord.read(slot) if slot else None
     if slot and shed and (shed.call is MANUAL.call or not manual_only) and forget_shed_claim(actor, slot):
         outcome.messages.append(f"the claim of {slot.name} will not be restored after the power cut")
@@ -176,7 +188,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     if not outcome.messages:
         raise NotClaimedError(f"{target.name} has no active claim.")
     if slot:
-        outcome.warn(frozen_pool_warning(client, slot, actor.clock.now()))
+        outcome.warn(frozen_pool_warning(actor, slot))
     return outcome
 
 
@@ -204,16 +216,20 @@ def _release_claim(actor: Actor, released: NodeClaim, outcome: Outcome, *, force
     subject, slot_name = f'nodeclaim "{released.name}"', released.slot_name
     if released.deleting:
         outcome.messages.append(f"{subject} is already released; {slot_name} is shutting down")
+        outcome.summary = f"{slot_name} is already released and is shutting down"
     else:
         ClaimFactory(actor.client, actor.clock, actor.settings).release(released, Reason.DELETED_BY_HAND)
         outcome.messages.append(f"{subject} released; {slot_name} will be drained and powered off")
+        outcome.summary = f"{slot_name} is released, and will be drained and powered off"
         if (idle := released.condition(ClaimCondition.IDLE)) and idle.reason == NEEDED_BY_PODS:
             outcome.warn(
                 f"pods need {slot_name} and may wake it again. To keep it off, set spec.paused of its slot to true."
             )
     if not force:
         return
-    try:  # This comes second, so that an interrupted action cannot affect how the claim ends later.
+    # Request force only after the release. In the other order, an interrupted action would leave the request on an
+    # active claim, and a later release would delete pods unexpectedly.
+    try:
         _request_force(actor.client, released, "true")
     except ApiError as error:
         raise ActionError(f"{subject} is released, but its drain could not be forced: {error}") from error

@@ -45,15 +45,30 @@ def unfreeze(actor: Actor, group: Group) -> Outcome:
     return Outcome([f'pool "{group.name}" unfrozen'])
 
 
-def frozen_pool_warning(client: Client, slot: Node, now: datetime) -> str:
-    """Return a warning for a user who claims or releases a slot of a frozen pool, or "" if the pool is not frozen."""
-    group = find_pool(client, slot)
+def frozen_pool_warning(actor: Actor, slot: Node, expires_at: datetime | None = None) -> str:
+    """Return a warning for a user who claims or releases a slot of a frozen pool, or "" if the pool is not frozen.
+
+    Args:
+        actor: The user.
+        slot: The machine's slot.
+        expires_at: When the user's claim expires, if it does. A freeze does not move this time.
+    """
+    group = find_pool(actor.client, slot)
     is_dry_run = is_pool_in_dry_run(group)
-    active_freeze = find_active_freeze(group, now, dry_run=is_dry_run)
+    active_freeze = find_active_freeze(group, actor.clock.now(), dry_run=is_dry_run)
     if active_freeze is None:
         return ""
     cause = "dry run" if is_dry_run else "freeze"
-    return f"{active_freeze.message.rstrip('.')}. {slot.name} is not powered on or off until the {cause} ends."
+    warning = active_freeze.message.rstrip(".")
+    warning += f". The operator does not power {slot.name} on or off until the {cause} ends."
+    if expires_at is None:
+        return warning
+    if active_freeze.until is not None and active_freeze.until < expires_at:
+        return f"{warning} The time until then counts toward the claim's duration."
+    return (
+        f"{warning} Unless you end the {cause} sooner, the claim expires first. A machine that is off then does not "
+        f"boot at all, and a machine that is on stays on until the {cause} ends."
+    )
 
 
 def _freeze_start(group: Group, now: datetime) -> datetime:

@@ -25,7 +25,7 @@ from homelab_autoscaler.runtime import AlreadyExistsError, Client, MergePatch, N
 
 
 def reclaim(actor: Actor, target: Node | ScheduledMachine, reason: str = "") -> Outcome:
-    """Take a machine out of the cluster immediately and leave it powered on.
+    """Take a machine out of the cluster immediately, without powering it on or off.
 
     Args:
         actor: The user.

@@ -91,7 +91,7 @@ def _override(actor: Actor, machine: ScheduledMachine, compute_override: Compute
     machine = _apply_override(actor.client, machine, now, compute_override)
     override = parse_override(machine.metadata.annotations)
     if override is None:
-        return Outcome([f'schedule "{machine.name}" has no override'], written=machine)
+        return Outcome([f'schedule "{machine.name}" follows its normal hours again'], written=machine)
     in_schedule_zone = format_local_time(override.until, require_calendar(machine).zone, now)
     until = actor.format_time(override.until) if actor.zone else in_schedule_zone
     state = "open" if override.open else "closed"

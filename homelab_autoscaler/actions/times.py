@@ -6,7 +6,7 @@ import re
 from datetime import UTC, datetime, time, timedelta, tzinfo
 from typing import Final
 
-from homelab_api.meta import format_duration, parse_duration
+from homelab_api.meta import parse_duration
 from homelab_autoscaler.actions.errors import InvalidInputError
 
 _TIME_OF_DAY: Final = re.compile(r"(?P<hour>[01]?\d|2[0-3]):(?P<minute>[0-5]\d)")
@@ -23,7 +23,7 @@ def parse_future_time(
         field: The name of the flag or field, for error messages.
         text: Its value.
         now: The current time.
-        max_ahead: How far in the future the result may be.
+        max_ahead: How far in the future the result may be, in whole days.
         zone: The time zone of a time of day. None uses this computer's.
 
     Raises:
@@ -32,14 +32,14 @@ def parse_future_time(
     parsed = _parse_time(text.strip(), now, zone)
     if parsed is None:
         raise InvalidInputError(
-            f'{field}: "{text}" is not a valid time. Use a time of day (18:00), a duration (90m) or a timestamp '
-            "(2026-03-04T18:00:00+01:00)."
+            f'{field}: "{text}" is not a valid time. Use a time of day (18:00), a duration with the unit s, m or h '
+            "(90m), or a timestamp (2026-03-04T18:00:00+01:00)."
         )
     if parsed <= now:
         raise InvalidInputError(f"{field}: {text} is in the past. Use a later time.")
     if parsed > now + max_ahead:
         raise InvalidInputError(
-            f"{field}: {text} is more than {format_duration(max_ahead)} in the future. Use an earlier time."
+            f"{field}: {text} is more than {max_ahead.days} days in the future. Use an earlier time."
         )
     return parsed.replace(microsecond=0)
 

@@ -43,11 +43,18 @@ class ClosedSchedule:
         message: A human-readable explanation, worded to follow `<slot name>: `.
         until: When the next window opens. None if there is none, or if a user must change the spec first.
         kill_switch: The kill switch is on, so even a claim that is annotated to run outside the window is rejected.
+        skip_message: Says until when a user has skipped the schedule. Empty if it is not skipped.
     """
 
     message: str
     until: datetime | None
     kill_switch: bool = False
+    skip_message: str = ""
+
+    @property
+    def explanation(self) -> str:
+        """The most specific reason, for the CLI and the web UI."""
+        return self.skip_message or self.message
 
 
 class SlotSchedules:
@@ -69,7 +76,10 @@ class SlotSchedules:
         if state.is_open:
             return None
         return ClosedSchedule(
-            _closed_message(schedule, state), until=_next_opening(state), kill_switch=state.kill_switch
+            _closed_message(schedule, state),
+            until=_next_opening(state),
+            kill_switch=state.kill_switch,
+            skip_message=_skip_message(schedule, state),
         )
 
     def describe(self, schedules: Iterable[ScheduledMachine], now: datetime) -> str:
@@ -79,7 +89,7 @@ class SlotSchedules:
             return ""
         state = self._states.get(schedule, now)
         if not state.is_open or state.calendar is None:
-            return _closed_message(schedule, state)
+            return _skip_message(schedule, state) or _closed_message(schedule, state)
         effect = "keeps the machine on" if schedule.spec.mode is Mode.ALWAYS else "allows claims"
         summary = f'schedule "{schedule.name}" {effect}'
         if state.change is None:
@@ -244,6 +254,14 @@ def describe_schedule_provider(schedule: ScheduledMachine) -> str:
     if not answer.resolved:
         return f"{label} is unresolved ({sanitize_message(answer.reason)})"
     return f"{label} is {'active' if answer.active else 'inactive'}"
+
+
+def _skip_message(schedule: ScheduledMachine, state: ScheduleState) -> str:
+    if not state.in_effect or state.calendar is None or state.override is None or state.override.open:
+        return ""
+    return (
+        f'schedule "{schedule.name}" is skipped until {format_window_time(state.override.until, state.calendar.zone)}'
+    )
 
 
 def _closed_message(schedule: ScheduledMachine, state: ScheduleState) -> str:

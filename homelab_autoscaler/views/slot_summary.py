@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from homelab_api import names
+from homelab_api.conditions import sanitize_message
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, MAINTENANCE, WAKE_ON_DEMAND, describe_requester, source_of
@@ -21,6 +22,7 @@ from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_record import ShedRecord
@@ -58,7 +60,6 @@ _FIXED_REASONS = {
     DisplayStatus.CORDONED: "the node is cordoned and accepts no new pods",
     DisplayStatus.SCALING_DOWN: "no longer needed by Cluster Autoscaler",
     DisplayStatus.KEPT_ON: "on without a claim; the shutdown is delayed",
-    DisplayStatus.RECLAIMED: "in use by its owner",
     DisplayStatus.UNMANAGED: "not in a pool",
     DisplayStatus.UNKNOWN: "no heartbeat, but the shutdown is not confirmed",
 }
@@ -106,7 +107,7 @@ def summarize_slot(
 ) -> SlotSummary:
     """Return the row for one slot. `slot_schedules` evaluates whether its schedule's window is open."""
     slot, claim = machine.slot, machine.claim
-    reason = _blocking_reason(slot, claim) or _status_reason(machine, slot_schedules)
+    reason = _blocking_reason(machine) or _status_reason(machine, slot_schedules)
     if claim is None and find_claim_to_renew(slot, machine.claims):
         # A condition such as Exhausted must not hide that the operator keeps trying.
         waiting = (entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED)
@@ -187,17 +188,25 @@ def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> st
             return "evicting pods" + (f", {machine.pod_count} left" if machine.pod_count else "")
         case DisplayStatus.POWERING_OFF:
             return _describe_unfinished_job(machine) or "waiting to confirm that the machine is off"
+        case DisplayStatus.RECLAIMED:
+            reason = sanitize_message(machine.reclaim.spec.reason) if machine.reclaim else ""
+            return f"in use by its owner: {reason}" if reason else "in use by its owner"
         case _:
             return _FIXED_REASONS[status]
 
 
-def _blocking_reason(slot: Node, claim: NodeClaim | None) -> str:
+def _blocking_reason(machine: MachineObjects) -> str:
+    slot, claim = machine.slot, machine.claim
     claim_conditions = claim.status.conditions if claim else ()
     conditions = SlotCondition.abnormal([*slot.status.conditions, *claim_conditions])
     for condition_type in _BLOCKING_CONDITIONS:
         condition = next((entry for entry in conditions if entry.type == condition_type), None)
-        if condition is not None:
-            return f"{condition_type}: {condition.message or condition.reason}"
+        if condition is None:
+            continue
+        freeze = find_active_freeze(machine.group, machine.at) if condition.reason == FreezeCause.FROZEN else None
+        if freeze and freeze.until:  # The details are the same for all rows, and are shown with the pool.
+            return f"{condition_type}: pool {slot.group} is frozen until {_format_time(freeze.until)}"
+        return f"{condition_type}: {condition.message or condition.reason}"
     # The API server may reject the condition of a slot that cannot be parsed.
     return slot.spec.unsupported_reason and f"{SlotCondition.INVALID_SLOT}: {slot.spec.unsupported_reason}"
 
@@ -211,7 +220,7 @@ def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:
         return f"not offered for claims, because {cordon.message}"
     closed_schedule = slot_schedules.find_closed(machine.schedules, machine.at)
     if closed_schedule is not None:
-        return closed_schedule.message
+        return closed_schedule.explanation
     last_claim = machine.slot.status.last_claim
     if last_claim is None or last_claim.phase is not ClaimPhase.FAILED:
         return "not claimed"

@@ -106,8 +106,6 @@ def openapi() -> dict[str, Any]:
     paths: dict[str, dict[str, Any]] = {}
     for operation in operations:
         paths.setdefault(API + operation.path, {})[operation.method] = _describe(operation)
-    # The authentication layer responds with plain text.
-    error_content = _json_content(Error) | {"text/plain": {"schema": {"type": "string"}}}
     return {
         "openapi": "3.1.0",
         "info": {"title": "Homelab Autoscaler", "version": "v1"},
@@ -116,7 +114,7 @@ def openapi() -> dict[str, Any]:
         "components": {
             "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
             "responses": {
-                f"Error{code}": {"description": text, "content": error_content} for code, text in _ERRORS.items()
+                f"Error{code}": {"description": text, "content": _json_content(Error)} for code, text in _ERRORS.items()
             },
             "schemas": definitions["$defs"],
         },

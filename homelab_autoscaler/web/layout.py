@@ -26,6 +26,7 @@ _NOTICE: Final = "notice"
 _MAX_SESSION_LENGTH: Final = 2300
 """After encryption, the session and the other response headers must fit in 4 KiB."""
 _NOTICE_LENGTHS: Final = (600, 300, 150, 60, 12)
+"""Character limits for a notice's text and warning. The first limit at which the session fits in its cookie is used."""
 
 
 class Notice(NamedTuple):

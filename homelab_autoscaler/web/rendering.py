@@ -6,6 +6,7 @@ now. A span is one period that the machine spent in one status.
 
 from __future__ import annotations
 
+from contextvars import ContextVar
 from dataclasses import replace
 from datetime import timedelta
 from functools import cache
@@ -17,12 +18,14 @@ from markupsafe import Markup
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
+from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
 from homelab_autoscaler.views.history import DAY
+from homelab_autoscaler.web.messages import format_utc, message_html, time_element
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_OUT
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from datetime import datetime
+    from collections.abc import Collection, Iterable
+    from datetime import datetime, tzinfo
 
     from homelab_autoscaler.views.models import Span
 
@@ -43,10 +46,13 @@ _DRAWN_ON_TOP: Final = (
 )
 _DRAWING_ORDER: Final = (*(status for status in DisplayStatus if status not in _DRAWN_ON_TOP), *_DRAWN_ON_TOP)
 """From bottom to top. Short spans are widened and overlap their neighbors, so the short statuses go on top."""
+_schedule_zones: ContextVar[Collection[tzinfo]] = ContextVar("schedule_zones")
+"""Passes the `zones` of the current `render` call to the `message` filter, through all nested macros."""
 
 
-def render(template: str, macro: str, *values: object) -> Markup:
-    """Render a macro of `templates/<template>.html` with `values` as its arguments."""
+def render(template: str, macro: str, *values: object, zones: Collection[tzinfo] = ()) -> Markup:
+    """Render a macro of `templates/<template>.html` with `values` as its arguments. See `message_html` for `zones`."""
+    _schedule_zones.set(zones)
     html: Markup = getattr(_environment().get_template(f"{template}.html").module, macro)(*values)
     return html
 
@@ -63,6 +69,7 @@ def _environment() -> Environment:
     )
     environment.globals.update(
         DAY=DAY,
+        NO_NODE=KnownPower.NO_NODE,
         STATUSES=tuple(DisplayStatus),
         RECENT_PERIOD=_RECENT_PERIOD,
         TIMELINE_WIDTH=_TIMELINE_WIDTH,
@@ -74,7 +81,9 @@ def _environment() -> Environment:
         widest_first=_widest_first,
         describe_timeline=_describe_timeline,
     )
-    environment.filters.update(number=_format_number, time=_time_element, stamp=format_time)
+    environment.filters.update(
+        number=_format_number, time=_time_element, stamp=format_time, utc=format_utc, message=_message
+    )
     return environment
 
 
@@ -90,13 +99,11 @@ def _format_number(value: float | None, digits: int = 0, unit: str | None = None
 
 
 def _time_element(at: datetime | None, style: str = "relative") -> Markup:
-    """Return a <time> element in UTC. web-ui.js converts it to the given style: "relative" or local "clock" time."""
-    if at is None:
-        return _UNKNOWN
-    timestamp = format_time(at)
-    date, _, time_of_day = timestamp.partition("T")
-    hour_and_minute = time_of_day[: len("HH:MM")]
-    return Markup('<time class="%s" datetime="%s">%s %s UTC</time>') % (style, timestamp, date, hour_and_minute)
+    return _UNKNOWN if at is None else time_element(at, style)
+
+
+def _message(text: str | None) -> Markup:
+    return message_html(text or "", _schedule_zones.get())
 
 
 class _Extent(NamedTuple):
@@ -105,24 +112,35 @@ class _Extent(NamedTuple):
     left: int
     width: int
 
+    @property
+    def path(self) -> str:
+        return f"M{self.left} 0h{self.width}v1H{self.left}z"
+
 
 def _extent(span: Span, now: datetime, period: timedelta) -> _Extent:
     def position(at: datetime) -> int:
         distance_from_now = int(_TIMELINE_WIDTH * ((now - at) / period))
         return _TIMELINE_WIDTH - max(0, distance_from_now)
 
-    left = min(max(0, position(span.start)), _TIMELINE_WIDTH - _MIN_SPAN_WIDTH)
+    # The end of the timeline is reserved for the current status.
+    reserved = _MIN_SPAN_WIDTH if span.end else 0
+    left = min(max(0, position(span.start)), _TIMELINE_WIDTH - reserved - _MIN_SPAN_WIDTH)
     right = position(span.end or now)
     return _Extent(left, max(_MIN_SPAN_WIDTH, right - left))
 
 
 def timeline_paths(spans: Iterable[Span], now: datetime, period: timedelta = DAY) -> list[tuple[str, str]]:
-    """Return one (status, SVG path) pair per status, in drawing order. Each span is a rectangle of height 1."""
+    """Return (status, SVG path) pairs in drawing order. Each span is a rectangle of height 1.
+
+    There is one pair per status. A last pair draws the current status over the end of the timeline.
+    """
     path_by_status: dict[str, str] = dict.fromkeys(_DRAWING_ORDER, "")
+    current: list[tuple[str, str]] = []
     for span in spans:
-        left, width = _extent(span, now, period)
-        path_by_status[span.status] += f"M{left} 0h{width}v1H{left}z"
-    return [(status, path) for status, path in path_by_status.items() if path]
+        path_by_status[span.status] += _extent(span, now, period).path
+        if span.end is None:
+            current = [(span.status, _Extent(_TIMELINE_WIDTH - _MIN_SPAN_WIDTH, _MIN_SPAN_WIDTH).path)]
+    return [(status, path) for status, path in path_by_status.items() if path] + current
 
 
 def _recent_spans(spans: Iterable[Span], now: datetime) -> list[Span]:

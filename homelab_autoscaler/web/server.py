@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import json
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -90,7 +91,7 @@ class WebServer(HttpServer):
         auth = auth or ReadOnlyAuth()
         if auth.loopback_only and not _is_loopback(address):
             raise UnsafeAddressError(f'"{address}" would expose the web UI without a sign-in. Use localhost:PORT.')
-        app = web.Application(middlewares=[authorize, compress, _etag], client_max_size=MAX_BODY_BYTES)
+        app = web.Application(middlewares=[_json_errors, authorize, compress, _etag], client_max_size=MAX_BODY_BYTES)
         app[AUTHENTICATOR] = auth
         app.on_response_prepare.append(_set_security_headers)
         app.add_routes([*auth.routes, *routes])
@@ -143,6 +144,18 @@ def _is_loopback(address: str) -> bool:
 
 async def _set_security_headers(_: web.Request, response: web.StreamResponse) -> None:
     response.headers.update(SECURITY_HEADERS)
+
+
+@web.middleware
+async def _json_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Give the plain-text errors of the authentication and of aiohttp the format of the API's other errors."""
+    try:
+        return await handler(request)
+    except web.HTTPError as error:
+        if request.path.startswith("/api/"):
+            error.text = json.dumps({"apiVersion": "v1", "error": (error.text or error.reason).strip()})
+            error.content_type, error.charset = "application/json", None
+        raise
 
 
 @web.middleware

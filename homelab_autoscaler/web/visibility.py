@@ -33,7 +33,7 @@ class VisibleData:
     """The data of the namespaces that one user may read.
 
     Attributes:
-        namespaces: The readable ones among the namespaces that have objects or events.
+        namespaces: The namespaces that the user may read. Those without objects or events are left out.
         snapshot: Its nodes and pods are not restricted, because reports only use them for the slots' states.
         events: Newest first. None if events could not be listed.
         is_denied: There are machines or pools, but the user may read none of them.

@@ -66,7 +66,7 @@ def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
 
     following = lab.cli("schedule", "office", "--follow")
     assert override_annotation(lab, "office") is None
-    assert following.stdout.startswith('schedule "office" has no override')
+    assert following.stdout.startswith('schedule "office" follows its normal hours again')
     state = json.loads(lab.cli("schedule", "office", "-o", "json").stdout)
     assert (state["open"], state["nextChange"]) == (True, f"{end:%Y-%m-%dT}00:00:00Z")
     again = lab.cli("schedule", "office", "--follow")

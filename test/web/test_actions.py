@@ -13,6 +13,7 @@ from web_site import GROUPS, READ, WebClient, create_user, username
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.meta import format_time
 from homelab_autoscaler.actions import schedules
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
@@ -97,9 +98,9 @@ def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, 
     (created,) = claims(homelab, machine)
     assert (response.status, created["spec"]["requestedBy"]) == (303, ALICE)
     assert hours_until(created["spec"]["expiresAt"]) == 1
-    assert f"created for {machine}; expires" in response.text
+    assert f"{machine} is claimed until <time" in response.text
     assert "Release…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
-    assert "created for" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
+    assert "is claimed" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
     page = f"/dashboard/machines/homelab/{machine}"
     assert f"requested by a user ({ALICE})" in alice.get(page).text
     assert "homelab-autoscaler unclaim" not in alice.get(page).text
@@ -120,7 +121,7 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
     assert "annotations" not in get(homelab, "Group", machine)["metadata"]
     end = (datetime.now(ZoneInfo("Asia/Tokyo")) + timedelta(hours=3)).replace(second=0, microsecond=0)
     response = alice.submit(url, until=f"{end:%Y-%m-%dT%H:%M}", reason="new switch", timeZone="Asia/Tokyo")
-    assert f"{end:%H:%M} JST" in response.text
+    assert f'frozen until <time class="clock" datetime="{format_time(end)}"' in response.text
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
     assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, f"new switch (by {ALICE})")
     assert f"new switch (by {ALICE})" in alice.get(f"/dashboard/machines/homelab/{machine}").text
@@ -128,6 +129,32 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
     alice.submit(alice.menu(f"pool/homelab/{machine}")["Unfreeze"])
     freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
     assert hours_until(freeze["until"]) == 0
+
+
+def test_claim_in_a_frozen_pool_warns_whether_it_expires_before_the_freeze_ends(alice, machine):
+    alice.act(f"pools/homelab/{machine}/freeze", {"for": "6h"})
+    # The first request creates the claim, and the others change its end.
+    for body, ending in (
+        ({"for": "1h"}, "does not boot at all, and a machine that is on stays on until the freeze ends."),
+        ({"for": "7h"}, "counts toward the claim's duration."),
+        ({}, "on or off until the freeze ends."),
+    ):
+        (warning,) = alice.act(f"machines/homelab/{machine}/claim", body).json["warnings"]
+        assert warning.endswith(ending)
+
+
+def test_errors_before_the_handler_are_json_too(homelab, port, alice):
+    path = "/api/v1/machines/homelab/rack-4/claim"
+    responses = {
+        415: alice.request(path, '{"for": "2h"}', "application/x-www-form-urlencoded"),  # As `curl -d` sends it.
+        413: alice.request(path, " " * 20_000),
+        401: WebClient(port, "wrong").request(path, "{}"),
+        404: alice.get("/api/v2/pool"),
+    }
+    for status, response in responses.items():
+        assert (response.status, list(response.json)) == (status, ["apiVersion", "error"])
+    assert "Content-Type: application/json" in responses[415].json["error"]
+    assert claims(homelab, "rack-4") == []
 
 
 def test_claim_in_a_dry_run_warns_that_nothing_is_powered_on(homelab, alice, machine):
@@ -196,7 +223,8 @@ def test_closing_an_open_window_asks_first_and_can_be_undone(homelab, alice, mac
     skipped = override(homelab, machine)
     alice.submit(url)
     assert (skipped.endswith("/off"), override(homelab, machine)) == (True, skipped)
-    alice.submit(alice.menu(key)["Undo the skip"])
+    assert "is skipped until" in alice.get(f"/api/v1/machines/homelab/{machine}").json["machine"]["message"]
+    assert "follows its normal hours again" in alice.submit(alice.menu(key)["Undo the skip"]).text
     assert override(homelab, machine) is None
 
 
@@ -274,11 +302,16 @@ def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, m
 @pytest.mark.parametrize(
     ("path", "body", "status", "error"),
     [
-        ("machines/homelab/rack-4/claim", '{"for": "soon"}', 422, 'for: duration "soon" is invalid: use'),
+        (
+            "machines/homelab/rack-4/claim",
+            '{"for": "1d"}',
+            422,
+            'for: duration "1d" is invalid: use the units s, m and h',
+        ),
         ("machines/homelab/rack-4/claim", '{"for": "-1h"}', 422, "for: "),
         ("machines/homelab/rack-4/claim", '{"for": ""}', 422, "for: "),
         ("machines/homelab/rack-4/claim", '{"for": 1}', 422, "for: 1 is invalid"),
-        ("machines/homelab/rack-4/claim", '{"for": "9000h"}', 422, "for: 9000h is more than"),
+        ("machines/homelab/rack-4/claim", '{"for": "9000h"}', 422, "for: 9000h is more than 366 days"),
         ("machines/homelab/rack-4/claim", '{"for": "1h", "until": "2h"}', 422, "until: cannot be combined"),
         ("machines/homelab/rack-4/claim", '{"until": "18:00"}', 422, 'until: "18:00" has no time zone'),
         ("machines/homelab/rack-4/claim", '{"until": "9999-12-31T23:59:59-12:00"}', 422, "until: "),
@@ -299,7 +332,7 @@ def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, m
         ("machines/homelab/rack-9/claim", "{}", 404, 'no machine "rack-9"'),
         ("machines/homelab/rack-4/explode", "{}", 404, "Unknown path"),
         ("pools/homelab/rack/freeze", "{}", 422, "until: a freeze needs an end"),
-        ("pools/homelab/rack/freeze", '{"for": "200h"}', 422, "for: 200h is more than"),
+        ("pools/homelab/rack/freeze", '{"for": "200h"}', 422, "for: 200h is more than 7 days"),
         ("schedules/homelab/builds/extend", "{}", 422, "for: this field is required"),
         ("schedules/homelab/builds/extend", '{"for": "1s"}', 422, "must be between"),
         ("schedules/homelab/builds/reclaim", "{}", 409, "Reclaim the machine desk-1 instead"),

@@ -52,9 +52,9 @@ def test_pages_are_complete_without_javascript(chromium, origin):
             ["Ready", "Cluster Autoscaler, 4 pods", "95 W estimated"]
         )
         expect(row(page, "rack-1").locator("path")).to_have_class(
-            ["Off", "Ready", "ScalingDown", "PoweringOff", "Booting"]
+            ["Off", "Ready", "ScalingDown", "PoweringOff", "Booting", "Ready"]
         )
-        expect(row(page, "rack-3")).to_contain_text(re.compile(r"rack-3-19d6f3b4\s+deadline [\d :-]+ UTC"))
+        expect(row(page, "rack-3")).to_contain_text(re.compile(r"rack-3-19d6f3b4\s+must boot by [\d :-]+ UTC"))
         expect(row(page, "desk-1")).to_contain_text("schedule opens")
         expected = {
             "problems": "3 boots in a row",
@@ -80,6 +80,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
 def test_keyboard_can_open_a_machine_and_copy_a_command(window, origin):
     page = open_tab(window, origin)
     expect(row(page, "rack-2")).to_contain_text("expires in 3 h")
+    expect(row(page, "rack-3")).to_contain_text("must boot within")
     for key in ("Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)
     page.wait_for_url(f"**{MACHINE}/rack-1")

@@ -3,7 +3,7 @@
 import contextlib
 import json
 import os
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from zoneinfo import ZoneInfo
 
@@ -86,7 +86,7 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     menu, notice = row(page, machine), page.locator("#notice")
     menu.locator("summary").tap()
     menu.get_by_role("button", name="4 h").tap()
-    expect(notice).to_contain_text(f"created for {machine}")
+    expect(notice).to_contain_text(f"{machine} is claimed until")
     expect(menu).to_contain_text("Keep on")
     menu.locator("summary").tap()
     menu.get_by_role("link", name="Until a time").tap()
@@ -94,7 +94,8 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     end = datetime.fromisoformat(until.input_value()).replace(tzinfo=ZoneInfo(zone))
     assert round((end - datetime.now(end.tzinfo)) / timedelta(hours=1)) == 2
     until.press("Enter")
-    expect(notice).to_contain_text(f"updated; expires {end:%a %d %b %H:%M}")
+    shown = f"{end.hour}:{end:%M}" if has_javascript else f"{end.astimezone(UTC):%H:%M} UTC"
+    expect(notice.locator("time")).to_contain_text(shown)
     expect(notice.locator(".card")).to_be_focused()
     assert [datetime.fromisoformat(claim["spec"]["expiresAt"]) for claim in claims(homelab, machine)] == [end]
     notice.get_by_role("link", name="Close").tap()
@@ -143,7 +144,8 @@ def test_two_taps_on_a_phone_boot_a_simulated_machine(chromium, tmp_path):
         expect(machine.locator("summary")).to_be_in_viewport()
         machine.get_by_text("Power on").first.tap()
         machine.get_by_role("button", name="1 h").tap()
-        expect(page.locator("#notice")).to_contain_text("created for rack-1")
+        expect(page.locator("#notice")).to_contain_text("rack-1 is claimed until")
         expect(machine.locator(".status")).to_have_text("Ready")
+        expect(machine.locator("time.clock")).to_have_text(page.locator("#notice time").inner_text())
     ledger = map(json.loads, (tmp_path / "power-ledger.jsonl").read_text().splitlines())
     assert [(entry["machine"], entry["command"]) for entry in ledger] == [("rack-1", "on")]

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from homelab_api.core import CoreNode, Namespace
-from homelab_api.meta import format_duration, parse_duration
+from homelab_api.meta import parse_duration
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
@@ -135,7 +135,9 @@ def _parse_freeze_duration(text: str) -> timedelta:
     except ValueError as error:
         raise UsageError(f"--freeze-duration: {error}") from error
     if duration.total_seconds() < 1 or duration > MAX_FREEZE_DURATION:
-        raise UsageError(f"--freeze-duration: {text} is invalid. Use 1s to {format_duration(MAX_FREEZE_DURATION)}.")
+        raise UsageError(
+            f"--freeze-duration: {text} is invalid. Use between 1 second and {MAX_FREEZE_DURATION.days} days."
+        )
     return duration
 
 

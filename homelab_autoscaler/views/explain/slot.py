@@ -217,7 +217,7 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
         stays_off = f"It stays off and is not offered for new claims, because {cordon.message}."
     elif closed_schedule is not None:
-        stays_off = sentence(closed_schedule.message)
+        stays_off = sentence(closed_schedule.explanation)
     stays_on = _describe_end_of_claim(snapshot)
     becomes_ready = "It becomes Ready as soon as its node can accept pods."
     is_running = snapshot.power is PowerState.ON or found_machine_running(snapshot)

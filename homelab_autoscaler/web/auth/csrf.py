@@ -17,6 +17,7 @@ from wtforms.csrf.session import SessionCSRF
 
 from homelab_autoscaler.runtime.http.accept import CLIENT_TIMEOUT
 from homelab_autoscaler.web.auth.base import bearer_token
+from homelab_autoscaler.web.urls import API
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -69,7 +70,7 @@ def check_origin(request: web.Request) -> None:
 
 
 async def check_body(request: web.Request) -> None:
-    """Read the body of a write, and reject it unless it is JSON or a form with a valid CSRF token."""
+    """Read the body of a write, and reject it unless it is JSON or a page's form with a valid CSRF token."""
     try:
         async with asyncio.timeout(CLIENT_TIMEOUT):
             body = await request.read()
@@ -81,7 +82,7 @@ async def check_body(request: web.Request) -> None:
     is_from_program = bearer_token(request) and "Origin" not in request.headers
     if request.content_type == "application/json" or (is_from_program and not body):
         return
-    if request.content_type != _FORM:
+    if request.content_type != _FORM or request.path.startswith(API):
         raise web.HTTPUnsupportedMediaType(text="Set the header `Content-Type: application/json`.\n")
     try:
         data = await request.post()
@@ -90,6 +91,5 @@ async def check_body(request: web.Request) -> None:
     if not CsrfForm(request, data).validate():
         raise web.HTTPForbidden(
             text="Nothing was changed, because the form has no valid CSRF token. Reload the page and try again. The "
-            "browser must accept cookies, which requires HTTPS unless you use the `dashboard` command. Programs must "
-            "set the header `Content-Type: application/json`.\n"
+            "browser must accept cookies, which requires HTTPS unless you use the `dashboard` command.\n"
         )

@@ -31,7 +31,10 @@ def current_user(request: web.Request) -> User:
 
 
 async def is_authorized(request: web.Request) -> bool:
-    """Return whether the request still has valid credentials of the same user. Streams call this before each write."""
+    """Authenticate the request again, and return whether that succeeds and gives the same user.
+
+    An event stream calls this before it sends each event, so that it ends when a token expires or is revoked.
+    """
     try:
         user = await request.app[AUTHENTICATOR].authenticate(request)
     except web.HTTPException:

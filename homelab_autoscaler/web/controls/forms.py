@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from datetime import timedelta
+from datetime import UTC, timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
@@ -38,8 +38,10 @@ async def submit_form(runner: ActionRunner, call: Call, request: web.Request) ->
     """
     sent = {key: str(value) for key, value in (*request.query.items(), *(await request.post()).items())}
     try:
-        outcome = await asyncio.to_thread(runner.perform, call, _request_body(sent))
-        notice = Notice(" ".join(map(sentence, outcome.messages)), " ".join(map(sentence, outcome.warnings)))
+        # The page converts the times in the notice from UTC, as it does for all other messages.
+        outcome = await asyncio.to_thread(runner.perform, call._replace(message_zone=UTC), _request_body(sent))
+        text = sentence(outcome.summary) or " ".join(map(sentence, outcome.messages))
+        notice = Notice(text, " ".join(map(sentence, outcome.warnings)))
     except RequestError as error:
         if error.status is HTTPStatus.UNPROCESSABLE_ENTITY:
             return await asyncio.to_thread(_form_page, runner, call, request, sent, str(error))
@@ -55,8 +57,6 @@ def _request_body(sent: dict[str, str]) -> dict[str, object]:
     body.setdefault("revision", "")  # Unlike a program, a form must always say which state it showed.
     if body.get("force") == "true":
         body["force"] = True
-    if "until" not in body and body.get("timeZone") not in zone_names():
-        body.pop("timeZone", None)  # It would only change how the result is worded.
     return body
 
 

@@ -45,8 +45,6 @@ async def preview_action(runner: ActionRunner, call: Call, _: web.Request) -> Ac
 async def post_action(runner: ActionRunner, call: Call, request: web.Request) -> ActionResult:
     """Perform the action. Raises RequestError."""
     body = await request.read()
-    if body and request.content_type != "application/json":
-        raise RequestError(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, "Send the header `Content-Type: application/json`.")
     if request.query:  # Ignoring `?for=1h` would keep a machine on forever.
         raise RequestError(HTTPStatus.BAD_REQUEST, "An action has no query parameters. Send its fields in the body.")
     try:

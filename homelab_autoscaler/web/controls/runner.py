@@ -25,6 +25,8 @@ from homelab_autoscaler.web.visibility import RequestError, not_found, visible_n
 from homelab_autoscaler.zones import zone_or_utc
 
 if TYPE_CHECKING:
+    from datetime import tzinfo
+
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.web.auth import User
     from homelab_autoscaler.web.controls.subjects import Subject
@@ -44,12 +46,13 @@ _FAILURES: Final = (RequestError, ActionError, ApiError, DeadlineExceededError)
 
 
 class Call(NamedTuple):
-    """A user's request for an action on a named object."""
+    """A user's request for an action on a named object. `message_zone` overrides the time zone of its messages."""
 
     user: User
     control: Control[Any, Any]
     namespace: str
     name: str
+    message_zone: tzinfo | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +126,7 @@ class ActionRunner:
                 "Check its current state, and try again."
             )
         _require_offer(call, subject)
-        with user.actor(body.zone or zone_or_utc(subject.zone)) as actor:
+        with user.actor(call.message_zone or body.zone or zone_or_utc(subject.zone)) as actor:
             outcome = control.run(actor, user, subject, body)
         results.put(key, _Result(outcome, clock.monotonic()))
         self._record(call, subject, "; ".join(outcome.messages), is_rejected=False)

@@ -7,7 +7,8 @@ const notice = document.getElementById("notice");
 
 // Timestamps come from the API server, and the browser's clock may be wrong.
 const serverAheadMs = Date.parse(document.documentElement.dataset.now) - Date.now();
-const clock = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
+const clock = new Intl.DateTimeFormat(undefined, { weekday: "short", day: "numeric", month: "short", hour: "numeric", minute: "2-digit" });
+const tooltip = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "long" });
 
 function relative(at) {
   const left = (at - Date.now() - serverAheadMs) / 1000;
@@ -18,15 +19,22 @@ function relative(at) {
   return left > 0 ? `in ${distance}` : `${distance} ago`;
 }
 
+// The keys are the classes of <time> elements.
+const formats = {
+  relative,
+  clock: clock.format,
+  deadline: (at) => relative(at).match(/^in .*/)?.[0].replace("in", "within") ?? "now",
+};
+
 function localize(root) {
   for (const time of root.querySelectorAll("time")) {
     const at = Date.parse(time.dateTime);
-    time.title ||= clock.format(at);
-    const text = time.className === "clock" ? time.title : relative(at);
+    time.title ||= tooltip.format(at);
+    const text = formats[time.className](at);
     if (time.textContent !== text) time.textContent = text;
   }
   for (const title of root.querySelectorAll("title[data-at]")) {
-    title.textContent = title.textContent.replace(title.dataset.at, clock.format(Date.parse(title.dataset.at)));
+    title.textContent = title.textContent.replace(/^[^·]* UTC/, tooltip.format(Date.parse(title.dataset.at)));
   }
 }
 

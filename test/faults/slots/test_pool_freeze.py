@@ -382,3 +382,15 @@ def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cl
     cluster.run(10)
     assert [claim.spec.request.call for claim in cluster.claims()] == [Call.ADOPT]
     assert [(pod.name, pod.deleting) for pod in cluster.pods()] == [("app", False)]
+
+
+@pytest.mark.parametrize(("lifetime", "commands"), [(60, []), (600, ["on", "off"])])
+def test_freeze_does_not_move_the_expiry_of_a_waiting_claim(cluster, lifetime, commands):
+    cluster.add_machine()
+    freeze(cluster, 120)
+    cluster.run(1)
+    cluster.create_claim("m", Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=lifetime))
+    cluster.run(lifetime + 5)
+    assert not any(claim.wants_machine for claim in cluster.claims())
+    cluster.run(300)
+    assert (cluster.commands(), cluster.slot().status.last_claim.reason) == (commands, "Expired")

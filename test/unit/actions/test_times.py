@@ -44,7 +44,7 @@ def test_end_time_accepts_time_of_day_duration_and_timestamp(text, now, expected
         ("2026-03-05T00:00:00", "not a valid time"),
         ("0s", "past"),
         ("2026-03-01T00:00:00Z", "past"),
-        ("169h", "more than 168h0m0s in the future"),
+        ("169h", "more than 7 days in the future"),
         ("99999999999999h", "not a valid time"),
     ],
 )

@@ -11,6 +11,7 @@ from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.commands.status import overview
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from homelab_autoscaler.views.explain.slot import explain_slot
+from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 from homelab_autoscaler.views.text import CommandBuilder
 
@@ -51,6 +52,13 @@ def test_status_and_explain_show_freeze_end_and_reason(make, settings, make_pool
     assert explanation.actions[0].command == "homelab-autoscaler unfreeze pool"
     after_freeze = explain_slot(replace(snapshot, now=make.at(60)), settings, CommandBuilder())
     assert after_freeze.next == "The operator powers it on."
+
+
+def test_row_of_a_waiting_machine_shows_only_the_end_of_the_freeze(make, make_pool):
+    waiting = {"type": "Waiting", "status": "True", "reason": "Frozen", "message": "three long sentences"}
+    slot = make.slot(status={"conditions": [waiting]})
+    (row,) = summarize_slots(PoolSnapshot((make_pool(until=60),), (slot,), at=make.at(10)))
+    assert row.reason == "Waiting: pool pool is frozen until Wed 04 Mar 09:39 UTC"
 
 
 def test_status_and_explain_show_dry_run(make, settings, make_pool):
