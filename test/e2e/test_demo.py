@@ -161,6 +161,19 @@ def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_pat
     assert describe_detection("events" if has_process_events() else "polling") in text
 
 
+@pytest.mark.exhaustive
+def test_kept_demo_has_a_schedule_and_prints_a_working_api_request(tmp_path):
+    with demo_with_keep("--data-dir", str(tmp_path / "demo")) as text:
+        header, body, url = re.search(r"curl -H 'Authorization: (.+)' --json '(.+)' (\S+)", text).groups()
+        headers = {"Authorization": header, "Content-Type": "application/json"}
+        for target in (url, url.replace("machines/default/rack-1/claim", "schedules/default/office/extend")):
+            urllib.request.urlopen(urllib.request.Request(target, body.encode(), headers)).close()
+        ledger = tmp_path / "demo" / "power-ledger.jsonl"
+        eventually(lambda: ledger.read_text().count("\n") == 6, 60, what="two more power commands")
+        added = [json.loads(line) for line in ledger.read_text().splitlines()[4:]]
+    assert {(entry["machine"], entry["command"]) for entry in added} == {("rack-1", "on"), ("rack-3", "on")}
+
+
 def has_process_events():
     """Return whether this user can receive kernel process events."""
     try:

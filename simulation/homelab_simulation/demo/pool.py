@@ -5,9 +5,11 @@ The other scenarios reuse some of them, and the definitions of the simulated mac
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -70,6 +72,20 @@ def slot(number: int, bmc: str, pool: str = GROUP) -> JsonObject:
             "power": power(name, bmc),
             "pricing": {"hourlyRate": f"0.0{number}"},
             "watts": WATTS,
+        },
+    }
+
+
+def office_schedule(slot: str, now: datetime) -> JsonObject:
+    """Return a ScheduledMachine whose daily window opens in about two hours, so that the slot stays off for now."""
+    hours = [str((now.astimezone(UTC).hour + ahead) % 24) for ahead in range(2, 6)]
+    return {
+        "apiVersion": ScheduledMachine.resource.api_version,
+        "kind": "ScheduledMachine",
+        "metadata": {"name": "office", "namespace": NAMESPACE},
+        "spec": {
+            "slotRef": {"name": slot},
+            "schedule": {"daysOfWeek": ["mon-sun"], "hoursOfDay": hours, "timezone": "UTC"},
         },
     }
 

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from rich.console import Console
 
 from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.web.urls import API, DASHBOARD
 from homelab_simulation.demo.processes import ChildProcesses
 from homelab_simulation.demo.screen import LiveScreen, PlainScreen
 
@@ -60,12 +61,12 @@ def run_demo(
         with ChildProcesses(directory) as children:
             with screen as open_screen:
                 scenario = scenario_factory(directory, children, open_screen)
-                outcome = scenario.run()
+                outcome = scenario.run(keep=keep)
             console.print()
             console.print(scenario.report(outcome))
             if keep:
                 web_url = scenario.start_dashboard(outcome.endpoints)
-                commands = scenario.commands(outcome)
+                commands = [*scenario.commands(outcome), _api_example(outcome, web_url)]
                 _print_keep_instructions(console, children.keep(), outcome, commands, directory, web_url=web_url)
         finished = True
     finally:
@@ -90,6 +91,17 @@ def _interrupt(signum: int, frame: FrameType | None) -> None:
     raise KeyboardInterrupt
 
 
+def _api_example(outcome: ScenarioResult, web_url: str) -> str:
+    """Return a curl command that claims a machine without a schedule, or else one that reads the totals."""
+    origin, _, secret = web_url.partition(f"{DASHBOARD}?secret=")
+    curl = f"curl -H 'Authorization: Bearer {secret}'"
+    scheduled = {schedule.spec.slot_ref.name for schedule in outcome.snapshot.schedules if schedule.spec.slot_ref}
+    slot = next((slot for slot in outcome.snapshot.slots if slot.name not in scheduled), None)
+    if slot is None:
+        return f"{curl} {origin}{API}/summary"
+    return f"""{curl} --json '{{"for": "2h"}}' {origin}{API}/machines/{slot.namespace}/{slot.name}/claim"""
+
+
 def _print_keep_instructions(
     console: Console,
     children: Sequence[ChildProcess],
@@ -100,14 +112,15 @@ def _print_keep_instructions(
     web_url: str,
 ) -> None:
     pids = " ".join(str(child.pid) for child in reversed(children))
-    console.print("\nThe demo cluster is still running. Try these commands:")
+    console.print("\nThe demo cluster is still running.")
+    console.print(f"Web UI with buttons: {web_url}", soft_wrap=True, highlight=False)
+    console.print("\nOr try these commands:")
     # `make demo` does not activate its virtual environment, so homelab-autoscaler and kubectl may not be on the PATH.
     path_export = (
         () if shutil.which("homelab-autoscaler") else (f'export PATH="$PATH:{sysconfig.get_path("scripts")}"',)
     )
     for line in (f"export KUBECONFIG={outcome.endpoints.kubeconfig}", *path_export, *commands):
         console.print(f"  {line}", soft_wrap=True, highlight=False)
-    console.print(f"Web UI with buttons: {web_url}", soft_wrap=True, highlight=False)
     console.print(
         f"Logs are in {directory}. To stop the demo cluster, run:\n  kill {pids}", soft_wrap=True, highlight=False
     )

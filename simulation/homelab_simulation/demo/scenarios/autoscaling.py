@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import Pod, Secret
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, SlotPhase
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.scenarios.base import (
@@ -87,6 +88,12 @@ class AutoscalingScenario(Scenario):
             if self._options.kills:
                 self._finish_kills(client, killer, min_completed_claims=self._autoscaling_options.pods)
 
+    def add_examples(self, client: Client) -> None:
+        """Give the last machine a schedule. The first machine gets none, because the suggested commands claim it."""
+        if (count := self._autoscaling_options.machines) > 1:
+            schedule = pool.office_schedule(pool.slot_name(count), self._clock.now())
+            client.create_json(ScheduledMachine, schedule, pool.NAMESPACE)
+
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline, power commands, energy use and manager statistics."""
         return autoscaling_report(outcome, self._options.time_factor)
@@ -97,7 +104,7 @@ class AutoscalingScenario(Scenario):
             "homelab-autoscaler status",
             "kubectl get slots,nodeclaims",
             "kubectl get events",
-            "homelab-autoscaler claim rack-2   # Power on a machine",
+            "homelab-autoscaler claim rack-1   # Power on a machine",
             f"curl {outcome.endpoints.bmc}/ledger   # List all power commands",
         )
 

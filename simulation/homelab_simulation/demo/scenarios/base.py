@@ -148,8 +148,11 @@ class Scenario(ABC):
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return shell commands to suggest when `--keep` leaves everything running."""
 
-    def run(self) -> ScenarioResult:
-        """Start the control plane and the manager, then run the scenario's steps.
+    def add_examples(self, client: Client) -> None:  # noqa: B027 - most scenarios have none
+        """Create objects that the steps do not need, for the user to try when `--keep` leaves everything running."""
+
+    def run(self, *, keep: bool = False) -> ScenarioResult:
+        """Start the control plane and the manager, then run the scenario's steps. With `keep`, also add its examples.
 
         Raises:
             CommandError: A process failed, or a step timed out.
@@ -162,8 +165,12 @@ class Scenario(ABC):
             self._apply_crds(client)
             address = f"127.0.0.1:{free_port()}"
             seconds_until_leader = self._start_manager(client, endpoints, address)
-            self._screen.info(f"To watch in a browser (read-only): http://{address}{DASHBOARD}")
+            self._screen.info(
+                f"Read-only web UI (--keep adds one with buttons at the end): http://{address}{DASHBOARD}"
+            )
             self.run_steps(client, endpoints)
+            if keep:
+                self.add_examples(client)
             manager = self._children.named("manager")
             return ScenarioResult(
                 endpoints, self._refresh_snapshot(client), seconds_until_leader, peak_memory_mib(manager.pid)
