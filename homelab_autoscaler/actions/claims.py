@@ -15,6 +15,7 @@ from homelab_api.v2alpha1 import (
     Node,
     NodeClaim,
     Reason,
+    SlotPhase,
 )
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, ClosedWindowError, NotClaimedError
@@ -24,6 +25,7 @@ from homelab_autoscaler.actions.lookup import (
     get_max_provision_time,
     unreconciled_slots_warning,
 )
+from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard_request
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -59,8 +61,11 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool 
         force: Claim the machine even if its schedule window is closed.
 
     Raises:
-        ActionError: Another source has claimed the machine, or its schedule or a power cut forbids a claim.
+        ActionError: The machine is reclaimed, another source has claimed it, or its schedule or a power cut forbids
+            a claim.
     """
+    if _is_reclaimed(actor.client, slot):  # The operator would fail the claim at once.
+        raise ActionError(f"cannot claim {slot.name}: it is reclaimed. Return it first.")
     existing = find_manual_claim(actor.client, slot)
     # When the machine was powered on manually, the operator created a claim whose expiry cannot be removed. To keep the
     # machine on indefinitely, create a new claim.
@@ -80,6 +85,12 @@ def find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
     claims = list_claims_for_slots(client, slot.namespace, {slot.name})
     requesting = (entry for entry in claims if entry.wants_machine and not entry.spec.unsupported_reason)
     return next((entry for entry in requesting if source_of(entry) in {MANUAL, MANUAL_POWER_ON}), None)
+
+
+def _is_reclaimed(client: Client, slot: Node) -> bool:
+    """Return whether the slot is reclaimed. Its phase alone is not enough, because it lags behind a return."""
+    reclaim = find_reclaim(client, slot) if slot.status.phase is SlotPhase.RECLAIMED else None
+    return reclaim is not None and not reclaim.deleting
 
 
 def _create_claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool) -> Outcome:
