@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import threading
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -29,41 +30,28 @@ MAX_INTERVAL: Final = 5.0
 """Seconds after which the caches are read without a change, because energy totals and freezes depend on the time."""
 STALE_AFTER: Final = 10.0
 """Seconds for which a watch may fail before the devices become unavailable. Brief failures are normal."""
+MAX_STORED_TOPICS_LENGTH: Final = 500_000
+"""How many characters of stored topics one connection cleans up. A client can store more than fit in memory."""
 _LIVENESS_TIMEOUT: Final = 300.0
 _RECONNECT_BACKOFF: Final = BackoffOptions(base=0.5, cap=15.0)
 _log = structlog.get_logger(__name__)
 
 
+@dataclass(slots=True)
 class _Inbox:
-    """Collects what paho's thread receives. A flood of commands cannot make it grow.
+    """What the thread of paho, the MQTT library, has received since the last update. A flood cannot make it grow.
 
     Attributes:
-        switches: The device ID and switch of each command topic. Commands on other topics are dropped.
         commands: The latest command on each topic, in the order of arrival.
-        stored_topics: This cluster's topics that had a retained message when the connection began.
+        outdated_topics: The topics to publish again, or to delete if their device does not exist.
         has_home_assistant_started: Home Assistant has announced its start.
-        unknown_topic: The topic of the latest dropped command, or "".
+        unknown_topic: The topic of the latest command for a switch that does not exist, or "".
     """
 
-    def __init__(self, switches: dict[str, tuple[str, Switch]]) -> None:
-        self.switches = switches
-        self.commands: dict[str, Command] = {}
-        self.stored_topics: set[str] = set()
-        self.has_home_assistant_started = False
-        self.unknown_topic = ""
-
-    def add(self, topics: Topics, topic: str, payload: bytes, *, retained: bool, now: float) -> None:
-        if topic in self.switches:
-            command = Command.parse(*self.switches[topic], payload, retained=retained, received_at=now)
-            if not command.problem:  # An invalid message does not replace a command.
-                self.commands.pop(topic, None)
-            self.commands.setdefault(topic, command)
-        elif topic == topics.home_assistant_status:
-            self.has_home_assistant_started |= payload == ONLINE.encode() and not retained
-        elif topic.endswith("/set"):
-            self.unknown_topic = topic
-        elif retained and topics.describes_own_device(topic):
-            self.stored_topics.add(topic)
+    commands: dict[str, Command] = field(default_factory=dict)
+    outdated_topics: set[str] = field(default_factory=set)
+    has_home_assistant_started: bool = False
+    unknown_topic: str = ""
 
 
 class Bridge:
@@ -86,9 +74,12 @@ class Bridge:
         self._reader = reader
         self._runner = runner
         self._clock = runner.actor.clock
-        self._changed = threading.Condition()  # Guards the next two fields.
+        self._changed = threading.Condition()  # Guards the next four fields.
         self._has_work = False
-        self._inbox = _Inbox({})
+        self._inbox = _Inbox()
+        self._switches: dict[str, tuple[Device, Switch]] = {}
+        """The device and the switch of each command topic."""
+        self._stored_topics_length = 0
         self._published: dict[str, str | None] = {}
         """The payload that the broker retains on each topic, or None if it must be published again."""
         self._last_commands: dict[str, dict[str, str]] = {}
@@ -113,20 +104,19 @@ class Bridge:
         backoff = Backoff(self._clock, random.Random(), _RECONNECT_BACKOFF)  # noqa: S311 - only used for jitter
         while not stop.is_set():
             self._active_at = self._clock.monotonic()
-            connection = Connection(self._topics, self._receive, self._wake)
+            connection = Connection(self._topics, self._clock, self._receive, self._wake)
             try:
                 with connection.open(self._broker):
                     self._serve(connection, stop)
             except BrokerError as error:
                 _log.error("not connected to the MQTT broker", host=self._broker.host, reason=str(error))
-            self._published, self._inbox = {}, _Inbox({})
+            self._published, self._inbox, self._switches, self._stored_topics_length = {}, _Inbox(), {}, 0
             backoff.wait(stop)
 
     def _serve(self, connection: Connection, stop: StopSignal) -> None:
         while not stop.is_set():
             self._active_at = self._clock.monotonic()
-            if connection.failure:
-                raise BrokerError(connection.failure)
+            connection.raise_if_failed()
             if connection.is_subscribed:
                 self._update(connection)
                 self._clock.sleep(MIN_INTERVAL, stop)
@@ -142,20 +132,41 @@ class Bridge:
 
     def _receive(self, topic: str, payload: bytes, retained: bool) -> None:  # noqa: FBT001 - a callback
         with self._changed:
-            self._inbox.add(self._topics, topic, payload, retained=retained, now=self._clock.monotonic())
+            inbox = self._inbox
+            if topic in self._switches:
+                now = self._clock.monotonic()
+                command = Command.parse(*self._switches[topic], payload, retained=retained, received_at=now)
+                if not command.problem:  # An invalid message does not replace a command.
+                    inbox.commands.pop(topic, None)
+                inbox.commands.setdefault(topic, command)
+            elif topic.endswith("/set"):
+                inbox.unknown_topic = topic
+            elif topic == self._topics.home_assistant_status:
+                inbox.has_home_assistant_started |= payload == ONLINE.encode() and not retained
+            elif retained:  # The broker had stored the message before this connection.
+                if self._topics.describes_own_device(topic) and self._stored_topics_length < MAX_STORED_TOPICS_LENGTH:
+                    self._stored_topics_length += len(topic)
+                    inbox.outdated_topics.add(topic)
+            elif topic in self._published and payload.decode(errors="replace") not in {"", self._published.get(topic)}:
+                # Another client has overwritten the message. An empty one is left alone: a user has deleted the device.
+                inbox.outdated_topics.add(topic)
             self._wake()
 
     def _update(self, connection: Connection) -> None:
         topics = self._topics
         devices = self._reader.read(snapshot_from_cache(self._cache, self._clock.now()))
-        switches = {topics.command(key, switch): (key, switch) for key in devices for switch in devices[key].switches}
+        switches = {
+            topics.command(device.id, switch): (device, switch)
+            for device in devices.values()
+            for switch in device.switches
+        }
         with self._changed:
-            inbox, self._inbox = self._inbox, _Inbox(switches)
+            inbox, self._inbox, self._switches = self._inbox, _Inbox(), switches
         if inbox.unknown_topic:
             _log.warning("ignoring a command for an unknown switch", topic=sanitize_message(inbox.unknown_topic, 500))
         if inbox.has_home_assistant_started:
             self._published = dict.fromkeys(self._published)
-        self._published = dict.fromkeys(inbox.stored_topics) | self._published
+        self._published |= dict.fromkeys(inbox.outdated_topics)
         commands = [command for topic, command in inbox.commands.items() if topic in switches]
         if self._is_stale():
             if commands:
@@ -163,8 +174,8 @@ class Bridge:
             self._publish(connection, {topics.availability: OFFLINE})
             return
         for command in commands:
-            result = self._runner.run(command, devices[command.device_id])
-            self._last_commands[command.device_id] = {"result": result, "at": format_time(self._clock.now())}
+            result = self._runner.run(command)
+            self._last_commands[command.device.id] = {"result": result, "at": format_time(self._clock.now())}
         self._publish_devices(connection, devices)
 
     def _publish_devices(self, connection: Connection, devices: dict[str, Device]) -> None:
@@ -173,7 +184,7 @@ class Bridge:
         for key, device in devices.items():
             messages |= device_messages(self._topics, device, self._last_commands.get(key))
         messages[self._topics.availability] = ONLINE  # Last, so that Home Assistant never shows an old state.
-        # In this order, a device is removed before its state, which its entities could not parse when it is empty.
+        # Delete a device before its state. Otherwise its entities would fail to parse the empty state.
         for topic in sorted(self._published.keys() - messages.keys(), key=lambda topic: topic.endswith("/state")):
             connection.retain(topic, "")
             del self._published[topic]

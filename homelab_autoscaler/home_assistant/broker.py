@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from collections import deque
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
@@ -23,8 +24,13 @@ if TYPE_CHECKING:
     from paho.mqtt import client as paho
 
     from homelab_autoscaler.home_assistant.discovery import Topics
+    from homelab_autoscaler.runtime import Clock
 
+ACKNOWLEDGEMENT_TIMEOUT: Final = 30.0
+"""Seconds. Mosquitto drops acknowledgements during a flood, and paho stops publishing once 20 are missing."""
 _DISCONNECT_WITH_WILL: Final = 0x04
+_LOGIN_FAILURES: Final = frozenset({0x86, 0x87})
+"""Bad user name or password, and not authorized."""
 _CREDENTIALS: Final = "the Secret in the Helm value homeAssistant.secretName"
 
 
@@ -81,23 +87,29 @@ class Connection:
 
     Args:
         topics: The cluster's topics.
+        clock: Used for the timeout of acknowledgements.
         on_message: Receives the topic, the payload and the retain flag.
-        on_change: Called when `is_subscribed` or `failure` changes.
+        on_change: Called when the subscription has succeeded or the connection has failed.
 
     Attributes:
         is_subscribed: Commands are being received.
-        failure: Why the connection has ended, or "".
     """
 
     def __init__(
-        self, topics: Topics, on_message: Callable[[str, bytes, bool], None], on_change: Callable[[], None]
+        self,
+        topics: Topics,
+        clock: Clock,
+        on_message: Callable[[str, bytes, bool], None],
+        on_change: Callable[[], None],
     ) -> None:
         self._topics = topics
+        self._clock = clock
         self._deliver = on_message
         self._on_change = on_change
         self._client: paho.Client | None = None
+        self._failure = ""
+        self._unacknowledged_since: deque[float] = deque()
         self.is_subscribed = False
-        self.failure = ""
 
     @contextmanager
     def open(self, broker: Broker) -> Iterator[None]:
@@ -130,23 +142,32 @@ class Connection:
     def retain(self, topic: str, payload: str) -> None:
         """Publish a retained message. An empty payload deletes the topic's retained message."""
         assert self._client is not None
+        self._unacknowledged_since.append(self._clock.monotonic())
         self._client.publish(topic, payload, qos=1, retain=True)
 
+    def raise_if_failed(self) -> None:
+        """Raise `BrokerError` if the connection has ended, or if messages no longer reach the broker."""
+        if self._failure:
+            raise BrokerError(self._failure)
+        with suppress(IndexError):  # All messages are acknowledged.
+            if self._clock.monotonic() - self._unacknowledged_since[0] > ACKNOWLEDGEMENT_TIMEOUT:
+                raise BrokerError("the broker has not acknowledged a message. Check the broker's log")
+
     def _fail(self, message: str) -> None:
-        self.failure = self.failure or message
+        self._failure = self._failure or message
         self._on_change()
 
     def _on_connect(self, client: paho.Client, _data: object, _flags: object, code: ReasonCode, _: object) -> None:
         if code.is_failure:
-            self._fail(f"the broker rejected the connection ({code}). It must support MQTT 5. Check {_CREDENTIALS}")
+            fix = f"Check {_CREDENTIALS}" if code.value in _LOGIN_FAILURES else "It must support MQTT 5. Check its log"
+            self._fail(f"the broker rejected the connection ({code}). {fix}")
             return
+        topics = self._topics
         # The broker never replays a retained command, and keeps the retain flag of a live one.
         commands = SubscribeOptions(retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND)
         # On the other topics, the flag marks the messages that the broker had stored before.
-        others = (self._topics.config(), self._topics.state(), self._topics.home_assistant_status)
-        client.subscribe(
-            [(self._topics.command(), commands), *((topic, SubscribeOptions(noLocal=True)) for topic in others)]
-        )
+        others = (topics.config(), topics.state(), topics.availability, topics.home_assistant_status)
+        client.subscribe([(topics.command(), commands), *((topic, SubscribeOptions(noLocal=True)) for topic in others)])
 
     def _on_subscribe(self, _client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _: object) -> None:
         if denial := next((code for code in codes if code.is_failure), None):
@@ -156,6 +177,7 @@ class Connection:
             self._on_change()
 
     def _on_publish(self, _client: paho.Client, _data: object, _mid: int, code: ReasonCode, _: object) -> None:
+        self._unacknowledged_since.popleft()
         if code.is_failure:  # The next connection publishes everything again.
             self._fail(f"the broker rejected a message ({code}). Check the broker's ACL")
 

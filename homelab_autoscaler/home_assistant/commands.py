@@ -1,8 +1,9 @@
-"""Executes the commands of the switches. Every client of the broker may have sent them, so they are untrusted."""
+"""Executes the commands of the switches. Any client of the broker can send one, so they are untrusted."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -12,12 +13,14 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions import claims, freezes, reclaims
 from homelab_autoscaler.actions.base import Outcome
 from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.actions.lookup import list_slot_schedules
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.home_assistant.devices import MAX_STATE_LENGTH, Switch, find_user_freeze, is_kept_on
 from homelab_autoscaler.home_assistant.discovery import OFF, ON, SWITCH_NAMES
 from homelab_autoscaler.runtime import ApiError, TransportError
 from homelab_autoscaler.runtime.deadline import time_limit
+from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 
 if TYPE_CHECKING:
     from datetime import timedelta
@@ -30,6 +33,7 @@ MAX_COMMAND_AGE: Final = 15.0
 _ACTION_TIMEOUT: Final = 20.0
 _POSITIONS: Final = {ON.encode(): True, OFF.encode(): False}
 _UNCHANGED: Final = "nothing to change"
+_UNKNOWN_RESULT: Final = "the API server did not confirm the command. Check the switch, and see the bridge's log"
 _log = structlog.get_logger(__name__)
 
 
@@ -38,31 +42,31 @@ class Command:
     """A message on the command topic of a switch.
 
     Attributes:
-        device_id: The ID of the switch's device.
+        device: The switch's device at the time of the message.
         turn_on: The requested position, or None if the message is invalid.
         problem: Why the message is invalid, or "".
         received_at: The monotonic time in seconds.
     """
 
-    device_id: str
+    device: Device
     switch: Switch
     turn_on: bool | None
     problem: str
     received_at: float
 
     @classmethod
-    def parse(cls, device_id: str, switch: Switch, payload: bytes, *, retained: bool, received_at: float) -> Command:
+    def parse(cls, device: Device, switch: Switch, payload: bytes, *, retained: bool, received_at: float) -> Command:
         """Return the command in a message. The payload is never quoted, because it would reach logs and sensors."""
         if retained:
             problem = "retained commands are ignored. Publish the command without the retain flag"
         else:
             problem = "" if payload in _POSITIONS else f"the payload must be {ON} or {OFF}"
-        return cls(device_id, switch, None if problem else _POSITIONS[payload], problem, received_at)
+        return cls(device, switch, None if problem else _POSITIONS[payload], problem, received_at)
 
 
 @dataclass(frozen=True, slots=True)
 class CommandRunner:
-    """Executes commands. Each one reads its objects from the API server, because the caches may lag behind the last.
+    """Executes commands. Each one reads its objects from the API server, because the caches may be outdated.
 
     Attributes:
         actor: The bridge's identity.
@@ -72,34 +76,35 @@ class CommandRunner:
     actor: Actor
     freeze_duration: timedelta
 
-    def run(self, command: Command, device: Device) -> str:
+    def run(self, command: Command) -> str:
         """Execute a command, and log and return the result for the user."""
-        target = device.target
+        target = command.device.target
         log = _log.bind(namespace=target.namespace, name=target.name, switch=command.switch, turn_on=command.turn_on)
         try:
             with time_limit(self.actor.clock, _ACTION_TIMEOUT):
-                outcome = self._execute(command, target)
+                outcome = self._execute(command)
         except (ActionError, ApiError) as error:
-            # Without a response, it is unknown whether the API server has applied a write.
-            verdict = "Failed" if isinstance(error, TransportError) else "Rejected"
-            detail = str(error)
-            log.warning("command not done", verdict=verdict, reason=detail)
+            log.warning("command not done", reason=str(error))
+            verdict, detail = ("Failed", _UNKNOWN_RESULT) if _may_have_written(error) else ("Rejected", str(error))
         else:
             verdict, detail = "Done", "; ".join(line.rstrip(".") for line in (*outcome.warnings, *outcome.messages))
             log.info("command done", result=detail)
         return sanitize_message(f"{verdict} ({SWITCH_NAMES[command.switch]}): {detail}", MAX_STATE_LENGTH)
 
-    def _execute(self, command: Command, cached: Node | Group) -> Outcome:
+    def _execute(self, command: Command) -> Outcome:
         if command.turn_on is None:
             raise ActionError(command.problem)
         if self.actor.clock.monotonic() - command.received_at > MAX_COMMAND_AGE:
             raise ActionError("the command waited too long for earlier commands. Try again")
-        client = self.actor.client
-        if isinstance(cached, Group):
-            return self._freeze(client.get(Group, cached.name, cached.namespace), turn_on=command.turn_on)
-        slot = client.get(Node, cached.name, cached.namespace)
+        cached = command.device.target
+        target = self.actor.client.get(type(cached), cached.name, cached.namespace)
+        if target.uid != cached.uid:
+            raise ActionError(f"{target.name} has just been deleted and created again. Check it, and try again")
+        if isinstance(target, Group):
+            return self._freeze(target, turn_on=command.turn_on)
+        assert isinstance(target, Node)
         action = self._keep_on if command.switch is Switch.KEEP_ON else self._reclaim
-        return action(slot, turn_on=command.turn_on)
+        return action(target, turn_on=command.turn_on)
 
     def _keep_on(self, slot: Node, *, turn_on: bool) -> Outcome:
         slot_claims = list_claims_for_slots(self.actor.client, slot.namespace, {slot.name})
@@ -117,6 +122,8 @@ class CommandRunner:
         existing = reclaims.find_reclaim(self.actor.client, slot)
         if turn_on == (existing is not None and not existing.deleting):
             return Outcome([_UNCHANGED])
+        if turn_on and not is_reclaimable(slot, list_slot_schedules(self.actor.client, slot)):
+            raise ActionError(f"{slot.name} no longer has an owner, because killIfCommands was removed")
         return reclaims.reclaim(self.actor, slot) if turn_on else reclaims.return_machine(self.actor, slot)
 
     def _freeze(self, group: Group, *, turn_on: bool) -> Outcome:
@@ -126,3 +133,9 @@ class CommandRunner:
         if turn_on:
             return freezes.freeze(self.actor, group, now + self.freeze_duration)
         return freezes.unfreeze(self.actor, group)
+
+
+def _may_have_written(error: ActionError | ApiError) -> bool:
+    """Return whether the API server may have applied a write despite the error."""
+    is_server_error = isinstance(error, ApiError) and error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    return is_server_error or isinstance(error, TransportError)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 WATCHED_KINDS: Final = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine)
-"""The bridge watches these kinds and the Kubernetes nodes. Pods and Jobs would add little, so it may not read them."""
+"""The bridge watches these kinds and the Kubernetes nodes. It does not need, and cannot read, pods and Jobs."""
 MAX_STATE_LENGTH: Final = 255
 """Home Assistant ignores a longer state."""
 
@@ -125,7 +125,7 @@ class DeviceReader:
 
 
 def is_kept_on(slot: Node, claims: Sequence[NodeClaim], now: datetime) -> bool:
-    """Return whether a user requests the machine, also with a claim that has failed or was shed and comes back."""
+    """Return whether a user requests the machine. A claim that the operator will renew or restore counts too."""
     shed = ShedRecord.read(slot)
     return (
         any(claim.wants_machine and source_of(claim) is MANUAL and not _is_over(claim.spec, now) for claim in claims)

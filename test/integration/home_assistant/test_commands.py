@@ -1,24 +1,68 @@
 """Commands in situations that a test with a broker cannot bring about reliably."""
 
+from contextlib import closing
 from datetime import timedelta
 
 import pytest
 
+from homelab_api.v2alpha1 import Node, SlotPhase
 from homelab_autoscaler.actions import claims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import NotClaimedError
+from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.home_assistant.commands import MAX_COMMAND_AGE, Command, CommandRunner
 from homelab_autoscaler.home_assistant.devices import Device, Switch
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.requirement("SEC-902")
 
 
+def run(lab, cached, switch, *, age=0):
+    """Turn on a switch of a device that was built from `cached`."""
+    received_at = lab.pool.clock.monotonic() - age
+    command = Command.parse(Device(cached, {}, {}), switch, b"ON", retained=False, received_at=received_at)
+    return CommandRunner(Actor(lab.pool.client, lab.pool.clock), timedelta(hours=1)).run(command)
+
+
 def test_command_that_waited_too_long_is_rejected(lab):
-    runner = CommandRunner(Actor(lab.pool.client, lab.pool.clock), timedelta(hours=1))
-    received_at = lab.pool.clock.monotonic() - MAX_COMMAND_AGE - 1
-    command = Command.parse("id", Switch.KEEP_ON, b"ON", retained=False, received_at=received_at)
-    assert "waited too long" in runner.run(command, Device(lab.slot, {}, {}))
+    assert "waited too long" in run(lab, lab.slot, Switch.KEEP_ON, age=MAX_COMMAND_AGE + 1)
     assert lab.pool.claims() == []
+
+
+@pytest.mark.parametrize("switch", [Switch.KEEP_ON, Switch.RECLAIM])
+def test_command_for_a_deleted_slot_leaves_a_new_slot_with_its_name(lab, switch):
+    cached = lab.slot
+    lab.pool.delete_slot(lab.machine)
+    lab.pool.create_slot(lab.machine, "another-node", killIfCommands=["steam"])
+    assert "deleted and created again" in run(lab, cached, switch)
+    assert (lab.pool.claims(), find_reclaim(lab.pool.client, cached)) == ([], None)
+
+
+def test_machine_that_has_just_lost_its_owner_is_not_reclaimed(lab):
+    cached = lab.slot
+    lab.pool.client.patch(Node, lab.machine, lab.pool.namespace, MergePatch({"spec": {"killIfCommands": None}}))
+    assert "no longer has an owner" in run(lab, cached, Switch.RECLAIM)
+    assert find_reclaim(lab.pool.client, cached) is None
+
+
+def test_reclaimed_machine_can_be_claimed_only_after_its_return(lab):
+    lab.pool.reclaim(lab.machine)
+    with closing(lab.manager()):
+        lab.pool.until("the slot is reclaimed", lambda: lab.slot.status.phase is SlotPhase.RECLAIMED)
+    assert "it is reclaimed. Return it first" in run(lab, lab.slot, Switch.KEEP_ON)
+    assert lab.pool.claims() == []
+    lab.pool.return_machine(lab.machine)  # The operator has stopped, so the slot keeps its phase.
+    assert run(lab, lab.slot, Switch.KEEP_ON).startswith("Done")
+    assert len(lab.pool.claims()) == 1
+
+
+@pytest.mark.parametrize(("code", "verdict"), [(403, "Rejected"), (500, "Failed"), (504, "Failed")])
+def test_command_is_reported_as_rejected_only_if_it_had_no_effect(lab, world, code, verdict):
+    world.add_fault(Fault(kind="error", verb="create", code=code, namespace=lab.pool.namespace))
+    result = run(lab, lab.slot, Switch.RECLAIM)
+    world.clear_faults()
+    assert result.startswith(verdict)
 
 
 def test_manual_release_leaves_a_claim_that_another_source_has_just_created(lab):

@@ -9,10 +9,14 @@ from http.client import HTTPConnection
 
 import pytest
 from doc_snippets import documented_commands
-from home_assistant_bridge import GUIDE, PASSWORDS, Observer
+from home_assistant_bridge import GUIDE, PASSWORDS, Observer, write_credentials
 
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_autoscaler.home_assistant.bridge import MAX_STORED_TOPICS_LENGTH
+from homelab_autoscaler.home_assistant.broker import ACKNOWLEDGEMENT_TIMEOUT, Broker, BrokerError, Connection
+from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.net import free_port
@@ -118,6 +122,42 @@ def test_flood_ends_with_the_last_command_and_causes_few_actions(lab, home, star
     assert bridge.log().count("keep-on") < 300
 
 
+@pytest.mark.requirement("SEC-902")
+def test_forged_messages_are_overwritten_and_their_cleanup_is_limited(lab, home, start_bridge):
+    length = 10_000
+    limit = MAX_STORED_TOPICS_LENGTH // length
+    stored = {f"homelab-autoscaler/home/{number}".ljust(length - 6, "x") + "/state" for number in range(limit + 3)}
+    for topic in stored:
+        home.publish(topic, "{}", retain=True)
+    start_bridge("--cluster-name=home")
+    synchronize(home)
+    assert len(stored & home.retained.keys()) == 3
+
+    for topic in [topic for topic in home.retained if lab.machine in topic or topic.endswith("/availability")]:
+        genuine, seen = home.retained[topic], len(home.history)
+        home.publish(topic, '{"forged": true}', retain=True)
+        home.until(lambda expected=(topic, genuine), seen=seen: expected in home.history[seen:])
+
+
+def test_connection_fails_only_if_a_message_stays_unacknowledged(broker, home, tmp_path):
+    topics, clock, received = Topics("home", "homeassistant"), FakeClock(), []
+    connection = Connection(topics, clock, lambda *message: received.append(message), lambda: None)
+    with connection.open(Broker(broker.host, broker.port, uses_tls=False, credentials=write_credentials(tmp_path))):
+        home.until(lambda: connection.is_subscribed)
+        connection.retain(topics.availability, "online")
+        home.until(lambda: home.retained)
+        home.publish(topics.home_assistant_status, "arrives after the acknowledgement")
+        home.until(lambda: received)
+        clock.step(ACKNOWLEDGEMENT_TIMEOUT + 1)
+        connection.raise_if_failed()
+
+        with broker.paused():
+            connection.retain(topics.availability, "offline")
+            clock.step(ACKNOWLEDGEMENT_TIMEOUT + 1)
+            with pytest.raises(BrokerError, match="has not acknowledged"):
+                connection.raise_if_failed()
+
+
 def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_bridge):
     client, namespace = lab.pool.client, lab.pool.namespace
     names = ["a.b", "a-b", "a.b.state", "x" * 63]
@@ -176,7 +216,7 @@ def test_tls_login_and_acl_problems_are_logged_and_fixed_without_a_restart(lab, 
     bridge.until_logged("Check ca.crt in the Secret")
     (credentials / "username").write_text("other")
     (credentials / "ca.crt").write_text(broker.authority)
-    bridge.until_logged("the broker rejected the connection (Not authorized)")
+    bridge.until_logged("the broker rejected the connection (Not authorized). Check the Secret")
     broker.stop()
     broker.start(acl="user homelab-autoscaler\ntopic readwrite homelab-autoscaler/#\n")
     (credentials / "username").write_text("homelab-autoscaler")

@@ -1,7 +1,9 @@
 """A real Mosquitto broker with logins, an ACL and a TLS port."""
 
 import shutil
+import signal
 import subprocess
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 
 from devices.process import ServerProcess, tcp_ready
@@ -45,6 +47,15 @@ class Mosquitto:
         )
         ready = tcp_ready(self.port, self.host)
         self._server = ServerProcess([_PROGRAM, "-c", conf], self.folder / "mosquitto.log", ready)
+
+    @contextmanager
+    def paused(self):
+        """Keep the connections open, but process nothing."""
+        self._server.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._server.send_signal(signal.SIGCONT)
 
     def stop(self):
         if self._server is not None:
