@@ -20,7 +20,7 @@ from homelab_autoscaler.views.snapshot import snapshot_from_cache
 if TYPE_CHECKING:
     from homelab_autoscaler.home_assistant.broker import Broker
     from homelab_autoscaler.home_assistant.commands import CommandRunner
-    from homelab_autoscaler.home_assistant.devices import Device, DeviceReader, Switch
+    from homelab_autoscaler.home_assistant.devices import DeviceReader, HomeAssistantDevice, Switch
     from homelab_autoscaler.home_assistant.discovery import Topics
     from homelab_autoscaler.runtime import Cache, StopSignal
 
@@ -77,7 +77,7 @@ class Bridge:
         self._changed = threading.Condition()  # Guards the next four fields.
         self._has_work = False
         self._inbox = _Inbox()
-        self._switches: dict[str, tuple[Device, Switch]] = {}
+        self._switches: dict[str, tuple[HomeAssistantDevice, Switch]] = {}
         """The device and the switch of each command topic."""
         self._stored_topics_length = 0
         self._published: dict[str, str | None] = {}
@@ -178,7 +178,7 @@ class Bridge:
             self._last_commands[command.device.id] = {"result": result, "at": format_time(self._clock.now())}
         self._publish_devices(connection, devices)
 
-    def _publish_devices(self, connection: Connection, devices: dict[str, Device]) -> None:
+    def _publish_devices(self, connection: Connection, devices: dict[str, HomeAssistantDevice]) -> None:
         self._last_commands = {key: entry for key, entry in self._last_commands.items() if key in devices}
         messages: dict[str, str] = {}
         for key, device in devices.items():

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from datetime import timedelta
 
     from homelab_autoscaler.actions.base import Actor
-    from homelab_autoscaler.home_assistant.devices import Device
+    from homelab_autoscaler.home_assistant.devices import HomeAssistantDevice
 
 MAX_COMMAND_AGE: Final = 15.0
 """Seconds for which a command may wait. After that, the user no longer expects it to take effect."""
@@ -48,14 +48,16 @@ class Command:
         received_at: The monotonic time in seconds.
     """
 
-    device: Device
+    device: HomeAssistantDevice
     switch: Switch
     turn_on: bool | None
     problem: str
     received_at: float
 
     @classmethod
-    def parse(cls, device: Device, switch: Switch, payload: bytes, *, retained: bool, received_at: float) -> Command:
+    def parse(
+        cls, device: HomeAssistantDevice, switch: Switch, payload: bytes, *, retained: bool, received_at: float
+    ) -> Command:
         """Return the command in a message. The payload is never quoted, because it would reach logs and sensors."""
         if retained:
             problem = "retained commands are ignored. Publish the command without the retain flag"

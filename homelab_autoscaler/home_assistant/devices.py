@@ -44,7 +44,7 @@ class Switch(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Device:
+class HomeAssistantDevice:
     """A machine or a pool.
 
     Attributes:
@@ -77,7 +77,7 @@ class DeviceReader:
         self._switches = switches
         self._kwh_by_slot_uid: dict[str, float] = {}
 
-    def read(self, snapshot: PoolSnapshot) -> dict[str, Device]:
+    def read(self, snapshot: PoolSnapshot) -> dict[str, HomeAssistantDevice]:
         """Return the device of each slot and Group, by ID."""
         report = self._reporter.report(snapshot)
         pools = {(pool.namespace, pool.name): pool for pool in report.groups}
@@ -88,7 +88,7 @@ class DeviceReader:
             del self._kwh_by_slot_uid[uid]
         return {device.id: device for device in devices}
 
-    def _machine(self, machine: MachineObjects, report: MachineReport | None) -> Device:
+    def _machine(self, machine: MachineObjects, report: MachineReport | None) -> HomeAssistantDevice:
         """Return a machine's device. `report` is None after an unexpected error, which must not remove the device."""
         slot = machine.slot
         switches = {Switch.KEEP_ON: is_kept_on(slot, machine.claims, machine.at)}
@@ -100,16 +100,16 @@ class DeviceReader:
             "power": report.energy.watts if report else None,
             "energy": self._highest_total(slot, report.energy.kwh_total if report else None),
         }
-        return Device(slot, sensors, self._offered(switches))
+        return HomeAssistantDevice(slot, sensors, self._offered(switches))
 
-    def _pool(self, group: Group, report: GroupReport, now: datetime) -> Device:
+    def _pool(self, group: Group, report: GroupReport, now: datetime) -> HomeAssistantDevice:
         freeze = find_user_freeze(group, now)
         sensors = {
             "machines_on": report.counts.on,
             "power": report.energy.watts,
             "frozen_until": format_time(freeze.until) if freeze and freeze.until else None,
         }
-        return Device(group, sensors, self._offered({Switch.FREEZE: freeze is not None}))
+        return HomeAssistantDevice(group, sensors, self._offered({Switch.FREEZE: freeze is not None}))
 
     def _offered(self, switches: Mapping[Switch, bool]) -> dict[Switch, bool]:
         return {switch: is_on for switch, is_on in switches.items() if switch in self._switches}

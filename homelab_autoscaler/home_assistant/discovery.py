@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.home_assistant.devices import Device
+    from homelab_autoscaler.home_assistant.devices import HomeAssistantDevice
 
 ON: Final = "ON"
 OFF: Final = "OFF"
@@ -88,7 +88,9 @@ class Topics:
         return is_config or (topic.startswith(f"{_ROOT}/{self.cluster}/") and topic.endswith("/state"))
 
 
-def device_messages(topics: Topics, device: Device, last_command: Mapping[str, str | None] | None) -> dict[str, str]:
+def device_messages(
+    topics: Topics, device: HomeAssistantDevice, last_command: Mapping[str, str | None] | None
+) -> dict[str, str]:
     """Return the payloads by topic. The state comes first, so that a new entity does not begin with an old one.
 
     Args:
@@ -103,7 +105,7 @@ def device_messages(topics: Topics, device: Device, last_command: Mapping[str, s
     return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
 
 
-def _config(topics: Topics, device: Device) -> JsonObject:
+def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
     target, identifier = device.target, f"{_ROOT}/{topics.cluster}/{device.id}"
 
     def entity(platform: str, key: str, options: JsonObject) -> JsonObject:

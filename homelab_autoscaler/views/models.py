@@ -274,6 +274,8 @@ class Action(JsonView):
 
     description: str
     command: str | None
+    subcommand: Annotated[str | None, Field(exclude=True)] = None
+    """The name of the command, if it is one of this program. The web UI shows a button instead if it has one."""
 
 
 @dataclass(frozen=True, slots=True)

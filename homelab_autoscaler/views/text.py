@@ -6,7 +6,7 @@ import shlex
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.views.models import Line
+from homelab_autoscaler.views.models import Action, Line
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -32,6 +32,10 @@ class CommandBuilder:
         """Return a command of this program."""
         namespace_flag = ("-n", self.namespace) if self.namespace else ()
         return f"{self.program} {shlex.join([*arguments, *namespace_flag, *self.flags])}"
+
+    def suggest(self, description: str, subcommand: str, *arguments: str) -> Action:
+        """Return the suggestion to run a command of this program."""
+        return Action(description, self.own(subcommand, *arguments), subcommand)
 
     def kubectl(self, *arguments: str) -> str:
         """Return a kubectl command."""

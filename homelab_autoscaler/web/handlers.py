@@ -17,7 +17,7 @@ from homelab_autoscaler.web.api import Error, JsonApi, encode
 from homelab_autoscaler.web.auth import current_user
 from homelab_autoscaler.web.controls.forms import show_form, submit_form
 from homelab_autoscaler.web.controls.json_api import post_action, preview_action
-from homelab_autoscaler.web.controls.runner import ActionRunner, Call
+from homelab_autoscaler.web.controls.runner import ActionCall, ActionRunner
 from homelab_autoscaler.web.controls.table import CONTROLS, Control
 from homelab_autoscaler.web.endpoints import READ_ENDPOINTS, ReadEndpoint
 from homelab_autoscaler.web.layout import Page, error_page, has_notice, page_response
@@ -32,7 +32,7 @@ Result = web.StreamResponse | Page | JsonView | bytes
 """What a view returns. Bytes are encoded JSON."""
 View = Callable[[web.Request, Mapping[str, str]], Awaitable[Result]]
 """Takes the request and the variables of its path."""
-ActionView = Callable[[ActionRunner, Call, web.Request], Awaitable[Result]]
+ActionView = Callable[[ActionRunner, ActionCall, web.Request], Awaitable[Result]]
 
 _ACTION_VIEWS: Final[tuple[tuple[str, str, ActionView], ...]] = (
     ("GET", DASHBOARD, show_form),
@@ -94,7 +94,9 @@ class Handlers:
     async def _action(
         self, control: Control[Any, Any], view: ActionView, request: web.Request, path: Mapping[str, str]
     ) -> Result:
-        return await view(self._runner, Call(current_user(request), control, path["namespace"], path["name"]), request)
+        return await view(
+            self._runner, ActionCall(current_user(request), control, path["namespace"], path["name"]), request
+        )
 
     async def _read(self, endpoint: ReadEndpoint, request: web.Request, path: Mapping[str, str]) -> bytes:
         return await asyncio.to_thread(endpoint.read, self._api, current_user(request), path)

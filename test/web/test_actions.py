@@ -18,7 +18,7 @@ from homelab_autoscaler.actions import schedules
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.cli.connection import connected
-from homelab_autoscaler.web.controls.bodies import ClaimRequest
+from homelab_autoscaler.web.controls.bodies import ClaimBody
 from homelab_autoscaler.web.endpoints import openapi
 
 pytestmark = pytest.mark.any_control_plane
@@ -171,10 +171,10 @@ def test_claim_in_a_dry_run_warns_that_nothing_is_powered_on(homelab, alice, mac
 
 def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
     now, year = datetime(2026, 1, 1, tzinfo=UTC), timedelta(days=366)
-    repeated = ClaimRequest.parse({"until": "2026-10-25T02:30", "timeZone": ZONE})
+    repeated = ClaimBody.parse({"until": "2026-10-25T02:30", "timeZone": ZONE})
     assert repeated.end(now, year) == datetime(2026, 10, 25, 1, 30, tzinfo=UTC)
     with pytest.raises(InvalidInputError, match="skipped by daylight saving time"):
-        ClaimRequest.parse({"until": "2026-03-29T02:30", "timeZone": ZONE}).end(now, year)
+        ClaimBody.parse({"until": "2026-03-29T02:30", "timeZone": ZONE}).end(now, year)
 
 
 def test_confirmation_lists_the_pods_and_does_not_release_a_later_claim(homelab, alice, machine):

@@ -119,7 +119,7 @@ def _explain_takeover(
         conditions=(),
         next="The machine is not powered on or off until its slot is taken over.",
         deadlines=(),
-        actions=(Action("Find the next step of the migration", commands.own("doctor")),),
+        actions=(commands.suggest("Find the next step of the migration", "doctor"),),
         details=detail_lines(snapshot, settings, schedule_text),
     )
 
@@ -314,15 +314,15 @@ def _actions(
     if freeze is not None and freeze.cause is FreezeCause.DRY_RUN:
         yield Action("To let the operator act, set the Helm value dryRun=false", None)
     elif freeze is not None and freeze.cause is FreezeCause.FROZEN:
-        yield Action("End the freeze now", commands.own("unfreeze", slot.group))
+        yield commands.suggest("End the freeze now", "unfreeze", slot.group)
     if snapshot.group is not None and resume_annotation(snapshot.group):
-        yield Action("If mains power is back, end the power cut", commands.own("ups", "resume", slot.group))
+        yield commands.suggest("If mains power is back, end the power cut", "ups", "resume", slot.group)
     yield from _status_actions(snapshot, status, commands)
     if status in {DisplayStatus.RECLAIMED, DisplayStatus.UNMANAGED}:
         return
     yield from _claim_actions(snapshot, status, commands, closed_schedule)
     if snapshot.is_reclaimable:
-        yield Action("Take the machine out of the cluster for its owner", commands.own("reclaim", slot.name))
+        yield commands.suggest("Take the machine out of the cluster for its owner", "reclaim", slot.name)
 
 
 def _claim_actions(
@@ -330,14 +330,14 @@ def _claim_actions(
 ) -> Iterator[Action]:
     slot, claim = snapshot.slot, snapshot.owning_claim
     if claim is not None and claim.wants_machine:
-        yield Action("Release the claim, which drains and powers off the machine", commands.own("unclaim", slot.name))
+        yield commands.suggest("Release the claim, which drains and powers off the machine", "unclaim", slot.name)
     elif ShedRecord.read(slot):
-        yield Action("Leave the machine off after the power cut", commands.own("unclaim", slot.name))
+        yield commands.suggest("Leave the machine off after the power cut", "unclaim", slot.name)
     elif (cut := find_power_cut(snapshot.group)) and cut.forbids_claims:
-        yield Action("Show what the pool is waiting for", commands.own("ups", "status"))
+        yield commands.suggest("Show what the pool is waiting for", "ups", "status")
     elif find_claim_to_renew(slot, snapshot.claims):
-        yield Action("Try again now", commands.own("claim", slot.name, *(["--force"] if closed_schedule else [])))
-        yield Action("Stop requesting the machine", commands.own("unclaim", slot.name))
+        yield commands.suggest("Try again now", "claim", slot.name, *(["--force"] if closed_schedule else []))
+        yield commands.suggest("Stop requesting the machine", "unclaim", slot.name)
     else:
         yield _claim_action(snapshot, status, commands, closed_schedule)
 
@@ -346,7 +346,7 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
     slot, node_name = snapshot.slot, snapshot.node_name
     match status:
         case DisplayStatus.RECLAIMED:
-            yield Action("Return the machine when its owner has finished", commands.own("return", slot.name))
+            yield commands.suggest("Return the machine when its owner has finished", "return", slot.name)
         case DisplayStatus.UNMANAGED:
             invalid = snapshot.unreadable_requester or slot
             noun = "slot" if invalid is slot else invalid.resource.kind
@@ -356,7 +356,7 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
         case DisplayStatus.NOT_READY | DisplayStatus.PENDING if snapshot.node and snapshot.is_kubelet_running:
             yield Action("Inspect the node", commands.kubectl("describe", "node", node_name))
         case DisplayStatus.NOT_READY | DisplayStatus.UNKNOWN if slot.spec.power:
-            yield Action("Read the power state from the device", commands.own("power", "status", slot.name))
+            yield commands.suggest("Read the power state from the device", "power", "status", slot.name)
         case DisplayStatus.DRAINING | DisplayStatus.SCALING_DOWN:
             selector = f"--field-selector=spec.nodeName={node_name}"
             yield Action("List the remaining pods", commands.kubectl("get", "pods", "-A", selector))
@@ -390,8 +390,8 @@ def _claim_action(
     else:
         description = "Claim the machine again after it has been powered off"
     if closed_schedule is None:
-        return Action(description, commands.own("claim", snapshot.slot.name))
-    return Action(f"{description}, despite its schedule", commands.own("claim", snapshot.slot.name, "--force"))
+        return commands.suggest(description, "claim", snapshot.slot.name)
+    return commands.suggest(f"{description}, despite its schedule", "claim", snapshot.slot.name, "--force")
 
 
 def _abnormal_conditions(snapshot: SlotSnapshot) -> list[Condition]:

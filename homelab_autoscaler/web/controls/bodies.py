@@ -31,7 +31,7 @@ ShortText = Annotated[str, Field(max_length=64)]
 Reason = Annotated[str, Field(max_length=MAX_REASON_LENGTH, pattern=r"^[^\x00-\x1f\x7f]*$")]
 
 
-class ActionRequest(BaseModel):
+class ActionBody(BaseModel):
     """The fields that every action accepts."""
 
     model_config = ConfigDict(
@@ -78,7 +78,7 @@ class ActionRequest(BaseModel):
             raise InvalidInputError(f"timeZone: {error}.") from None
 
 
-class _TimedRequest(ActionRequest):
+class _TimedBody(ActionBody):
     duration: Annotated[ShortText | None, Field(alias="for")] = None
     """A duration, such as 90m or 4h. Do not combine it with `until`."""
     until: ShortText | None = None
@@ -115,28 +115,28 @@ class _TimedRequest(ActionRequest):
         return local.isoformat()
 
 
-class ClaimRequest(_TimedRequest):
+class ClaimBody(_TimedBody):
     """Without `for` and `until`, the machine stays on until it is released."""
 
     force: bool = False
     """Claim the machine even outside the windows of its schedule."""
 
 
-class FreezeRequest(_TimedRequest):
+class FreezeBody(_TimedBody):
     """Either `for` or `until` is required. A freeze lasts at most 7 days."""
 
     reason: Reason = ""
     """A note for other users."""
 
 
-class ReclaimRequest(ActionRequest):
+class ReclaimBody(ActionBody):
     """The fields of a reclaim."""
 
     reason: Reason = ""
     """A note for other users."""
 
 
-class ExtendRequest(ActionRequest):
+class ExtendBody(ActionBody):
     """The fields of an extension."""
 
     duration: Annotated[ShortText, Field(alias="for")]

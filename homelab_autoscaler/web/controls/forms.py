@@ -20,17 +20,17 @@ from homelab_autoscaler.zones import zone_names, zone_or_utc
 if TYPE_CHECKING:
     from aiohttp import web
 
-    from homelab_autoscaler.web.controls.runner import ActionRunner, Call
+    from homelab_autoscaler.web.controls.runner import ActionCall, ActionRunner
 
 _SUGGESTED_DURATION: Final = timedelta(hours=2)
 
 
-async def show_form(runner: ActionRunner, call: Call, request: web.Request) -> Page:
+async def show_form(runner: ActionRunner, call: ActionCall, request: web.Request) -> Page:
     """Return the page that asks for the action's fields, and for confirmation. Raises RequestError."""
     return await asyncio.to_thread(_form_page, runner, call, request, {}, "")
 
 
-async def submit_form(runner: ActionRunner, call: Call, request: web.Request) -> Page | web.Response:
+async def submit_form(runner: ActionRunner, call: ActionCall, request: web.Request) -> Page | web.Response:
     """Perform the action and redirect to its result. Show the form again if a value is invalid.
 
     Raises:
@@ -60,12 +60,12 @@ def _request_body(sent: dict[str, str]) -> dict[str, object]:
     return body
 
 
-def _back_url(call: Call, request: web.Request) -> str:
+def _back_url(call: ActionCall, request: web.Request) -> str:
     back = request.query.get("back")
     return machine_url(call.namespace, back) if back else DASHBOARD
 
 
-def _form_page(runner: ActionRunner, call: Call, request: web.Request, sent: dict[str, str], error: str) -> Page:
+def _form_page(runner: ActionRunner, call: ActionCall, request: web.Request, sent: dict[str, str], error: str) -> Page:
     preview = runner.preview(call)
     subject, control = preview.subject, call.control
     zone = sent["timeZone"] if sent.get("timeZone") in zone_names() else subject.zone

@@ -9,7 +9,7 @@ from typing import Literal
 from aiohttp import web
 
 from homelab_autoscaler.views.base import JsonView
-from homelab_autoscaler.web.controls.runner import ActionRunner, Call, PodPreview
+from homelab_autoscaler.web.controls.runner import ActionCall, ActionRunner, PodPreview
 from homelab_autoscaler.web.visibility import RequestError
 
 
@@ -36,13 +36,13 @@ class ActionPreview(JsonView):
     """Send this with the action, so that the action is rejected if it would no longer do the same."""
 
 
-async def preview_action(runner: ActionRunner, call: Call, _: web.Request) -> ActionPreview:
+async def preview_action(runner: ActionRunner, call: ActionCall, _: web.Request) -> ActionPreview:
     """Return what the action would do. Raises RequestError."""
     subject, offer, pods = await asyncio.to_thread(runner.preview, call)
     return ActionPreview(effect=offer.effect, pods=pods, revision=subject.revision)
 
 
-async def post_action(runner: ActionRunner, call: Call, request: web.Request) -> ActionResult:
+async def post_action(runner: ActionRunner, call: ActionCall, request: web.Request) -> ActionResult:
     """Perform the action. Raises RequestError."""
     body = await request.read()
     if request.query:  # Ignoring `?for=1h` would keep a machine on forever.

@@ -7,9 +7,8 @@ from urllib.parse import quote, urlencode
 
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.views.machine import group_by_slot
-from homelab_autoscaler.views.text import CommandBuilder
 from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject, Subject
-from homelab_autoscaler.web.controls.table import CONTROLS, POWER_ON, Control, Offer
+from homelab_autoscaler.web.controls.table import CONTROLS, Control, Offer
 from homelab_autoscaler.web.urls import DASHBOARD
 
 if TYPE_CHECKING:
@@ -34,7 +33,7 @@ class Section(NamedTuple):
 
     title: str
     entries: tuple[Entry, ...]
-    command: str
+    subcommand: str
 
 
 class Menu(NamedTuple):
@@ -47,8 +46,8 @@ class Menu(NamedTuple):
 
     def not_covered(self, suggestions: Iterable[Suggestion]) -> list[Suggestion]:
         """Return the suggestions of an explanation for which the menu has no entry."""
-        covered = tuple(f"{CommandBuilder().program} {section.command} " for section in self.sections)
-        return [suggestion for suggestion in suggestions if not (suggestion.command or "").startswith(covered)]
+        covered = {section.subcommand for section in self.sections}
+        return [suggestion for suggestion in suggestions if suggestion.subcommand not in covered]
 
 
 def build_menu(user: User, subject: Subject, back: str = "") -> Menu | None:
@@ -66,8 +65,8 @@ def build_menu(user: User, subject: Subject, back: str = "") -> Menu | None:
     if not offers:
         return None
     sections = tuple(_section(one, control, offer, back) for one, control, offer in offers)
-    is_primary = any(offer.label == POWER_ON for _, _, offer in offers)
-    return Menu(POWER_ON if is_primary else "Actions", subject.target.name, is_primary, sections)
+    primary = next((offer for _, _, offer in offers if offer.is_primary), None)
+    return Menu(primary.label if primary else "Actions", subject.target.name, primary is not None, sections)
 
 
 def overview_menus(
@@ -117,4 +116,4 @@ def _section(subject: Subject, control: Control[Any, Any], offer: Offer, back: s
         url = action_url(control, target.namespace, target.name, query)
         entries.append(Entry(choice.label or offer.label, url, is_immediate=fields is not None))
     title = f"{offer.label}, despite its schedule" if offer.force else offer.label
-    return Section(title if len(entries) > 1 else "", tuple(entries), control.command)
+    return Section(title if len(entries) > 1 else "", tuple(entries), control.subcommand)

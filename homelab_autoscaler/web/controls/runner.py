@@ -20,7 +20,7 @@ from homelab_autoscaler.runtime.recorder.correlator import LruTable
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 from homelab_autoscaler.views.text import sentence
-from homelab_autoscaler.web.controls.table import Control, Obstacle, Offer
+from homelab_autoscaler.web.controls.table import Control, NotOffered, Offer
 from homelab_autoscaler.web.visibility import RequestError, not_found, visible_namespace
 from homelab_autoscaler.zones import zone_or_utc
 
@@ -45,7 +45,7 @@ _CACHE_POLL_SECONDS: Final = 0.02
 _FAILURES: Final = (RequestError, ActionError, ApiError, DeadlineExceededError)
 
 
-class Call(NamedTuple):
+class ActionCall(NamedTuple):
     """A user's request for an action on a named object. `message_zone` overrides the time zone of its messages."""
 
     user: User
@@ -89,7 +89,7 @@ class ActionRunner:
         # Requests for one object run one after the other, so that the second sees the effect of the first.
         self._locks = [(threading.Lock(), LruTable[_Result](_REMEMBERED_RESULTS)) for _ in range(_LOCKS)]
 
-    def preview(self, call: Call) -> Preview:
+    def preview(self, call: ActionCall) -> Preview:
         """Return what the action would do, or raise RequestError."""
         try:
             with time_limit(self._source.clock, _TIME_LIMIT):
@@ -99,7 +99,7 @@ class ActionRunner:
         except _FAILURES as error:
             raise _as_request_error(error) from error
 
-    def perform(self, call: Call, values: object) -> Outcome:
+    def perform(self, call: ActionCall, values: object) -> Outcome:
         """Perform the action with the decoded request body, and record the result. Raises RequestError."""
         subject: Subject | None = None
         try:
@@ -112,7 +112,7 @@ class ActionRunner:
             self._record(call, subject, str(rejection), is_rejected=True)
             raise rejection from error
 
-    def _run_once(self, call: Call, cached: Subject, values: object, results: LruTable[_Result]) -> Outcome:
+    def _run_once(self, call: ActionCall, cached: Subject, values: object, results: LruTable[_Result]) -> Outcome:
         user, control, clock = call.user, call.control, self._source.clock
         subject = self._authorize(call, cached)
         body = control.body.parse(values)
@@ -133,14 +133,14 @@ class ActionRunner:
         self._wait_for_cache(call, subject.revision)
         return outcome
 
-    def _find(self, call: Call) -> Subject:
+    def _find(self, call: ActionCall) -> Subject:
         snapshot = visible_namespace(self._source, call.user, call.namespace)
         subject: Subject | None = call.control.subject.find(snapshot, call.namespace, call.name, self._schedule_cache)
         if subject is None:
             raise not_found(call.control.subject.noun, call.namespace, call.name)
         return subject
 
-    def _authorize(self, call: Call, cached: Subject) -> Subject:
+    def _authorize(self, call: ActionCall, cached: Subject) -> Subject:
         """Return the current subject. Only a user who may act on the cached one causes requests to read it."""
         user, control = call.user, call.control
         if control.is_permitted(user, cached):
@@ -163,7 +163,7 @@ class ActionRunner:
         names = tuple(name for name in pods.names if user.may_list_pods(name.partition("/")[0]))
         return PodPreview(names, len(pods.names) - len(names), pods.incomplete)
 
-    def _record(self, call: Call, subject: Subject | None, result: str, *, is_rejected: bool) -> None:
+    def _record(self, call: ActionCall, subject: Subject | None, result: str, *, is_rejected: bool) -> None:
         user, action, recorder = call.user.name, call.control.action, self._source.recorder
         target = sanitize_message(abbreviate(f"{call.control.subject.collection}/{call.namespace}/{call.name}"))
         log = _log.warning if is_rejected else _log.info
@@ -183,7 +183,7 @@ class ActionRunner:
         else:
             recorder.event(subject.target, "Normal", "ActionPerformed", message)
 
-    def _wait_for_cache(self, call: Call, old_revision: str) -> None:
+    def _wait_for_cache(self, call: ActionCall, old_revision: str) -> None:
         """Wait briefly until the cache has the change, so that the next page shows it."""
         source = self._source
         deadline = source.clock.monotonic() + _CACHE_WAIT_SECONDS
@@ -195,9 +195,9 @@ class ActionRunner:
             source.clock.sleep(_CACHE_POLL_SECONDS)
 
 
-def _require_offer(call: Call, subject: Subject) -> Offer:
+def _require_offer(call: ActionCall, subject: Subject) -> Offer:
     offer = call.control.offer(subject)
-    if isinstance(offer, Obstacle):
+    if isinstance(offer, NotOffered):
         raise ActionError(f"{subject.noun} {call.name} {offer.text}.")
     return offer
 

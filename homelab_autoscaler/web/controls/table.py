@@ -20,11 +20,11 @@ from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_record import ShedRecord
 from homelab_autoscaler.web.controls.bodies import (
-    ActionRequest,
-    ClaimRequest,
-    ExtendRequest,
-    FreezeRequest,
-    ReclaimRequest,
+    ActionBody,
+    ClaimBody,
+    ExtendBody,
+    FreezeBody,
+    ReclaimBody,
 )
 from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject, Subject
 
@@ -35,10 +35,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.web.auth import User
 
 S = TypeVar("S", bound=Subject)
-B = TypeVar("B", bound=ActionRequest)
+B = TypeVar("B", bound=ActionBody)
 
 
-class Choice(NamedTuple):
+class MenuChoice(NamedTuple):
     """An entry of a menu.
 
     Attributes:
@@ -58,15 +58,17 @@ class Offer(NamedTuple):
         effect: What the action does, in sentences.
         removes: Lists the pods that the action removes. None if it removes none.
         force: The machine's schedule is closed, so the request must set `force`.
+        is_primary: The menu is highlighted and has this label.
     """
 
     label: str
     effect: str
     removes: Callable[[Actor], AffectedPods] | None = None
     force: bool = False
+    is_primary: bool = False
 
 
-class Obstacle(NamedTuple):
+class NotOffered(NamedTuple):
     """Why an action is not possible in its subject's current state. The text follows the subject's name."""
 
     text: str
@@ -80,17 +82,17 @@ class Control(Generic[S, B]):
         summary: One sentence for the OpenAPI description.
         offer: Decides whether the action is possible now.
         run: Performs the action. Raises ActionError or ApiError.
-        command: The CLI command that the buttons replace on a machine's page.
+        subcommand: The CLI command that the buttons replace on a machine's page.
     """
 
     action: Action
     subject: type[S]
     summary: str
     body: type[B]
-    offer: Callable[[S], Offer | Obstacle]
+    offer: Callable[[S], Offer | NotOffered]
     run: Callable[[Actor, User, S, B], Outcome]
-    choices: tuple[Choice, ...] = (Choice(),)
-    command: str = ""
+    choices: tuple[MenuChoice, ...] = (MenuChoice(),)
+    subcommand: str = ""
 
     @property
     def path(self) -> str:
@@ -105,15 +107,14 @@ class Control(Generic[S, B]):
         return user.may(self.action, subject.target)
 
 
-POWER_ON: Final = "Power on"
 _DRAINED: Final = "The machine is drained, which respects PodDisruptionBudgets, and then powered off."
 _RECLAIMED: Final = (
     "The machine leaves the cluster immediately and is not powered on or off until it is returned. Its pods are "
     "deleted with a grace period of one second, ignoring PodDisruptionBudgets."
 )
 _RETURNED: Final = "The machine can be used by the cluster again."
-_NOT_RECLAIMED: Final = Obstacle("is not reclaimed")
-_ALREADY_RECLAIMED: Final = Obstacle("is already reclaimed")
+_NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
+_ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
 
 
 def _claim_obstacle(machine: MachineSubject) -> str:
@@ -134,18 +135,18 @@ def _claim_obstacle(machine: MachineSubject) -> str:
     return next((text for applies, text in obstacles if applies), "")
 
 
-def _offer_claim(machine: MachineSubject) -> Offer | Obstacle:
+def _offer_claim(machine: MachineSubject) -> Offer | NotOffered:
     if machine.is_claimed_by_user and machine.objects.reclaim is None:
         return Offer("Keep on", "The machine's claim gets a new end. After that, the machine is powered off.")
     if obstacle := _claim_obstacle(machine):
-        return Obstacle(obstacle)
+        return NotOffered(obstacle)
     is_off = machine.target.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
     is_closed = machine.schedule is not None and not machine.schedule.state.is_open
     effect = "The machine stays on until its claim ends. Then it is drained and powered off."
-    return Offer(POWER_ON if is_off else "Keep on", effect, force=is_closed)
+    return Offer("Power on" if is_off else "Keep on", effect, force=is_closed, is_primary=is_off)
 
 
-def _claim(actor: Actor, _: User, machine: MachineSubject, body: ClaimRequest) -> Outcome:
+def _claim(actor: Actor, _: User, machine: MachineSubject, body: ClaimBody) -> Outcome:
     expires_at = body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION)
     try:
         return claims.claim(actor, machine.target, expires_at, force=body.force)
@@ -153,7 +154,7 @@ def _claim(actor: Actor, _: User, machine: MachineSubject, body: ClaimRequest) -
         raise ClosedWindowError(f"{error} Extend the schedule, or set `force` to true.") from None
 
 
-def _offer_release(machine: MachineSubject) -> Offer | Obstacle:
+def _offer_release(machine: MachineSubject) -> Offer | NotOffered:
     slot, claim = machine.target, machine.claim
     if claim is not None:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
@@ -161,23 +162,23 @@ def _offer_release(machine: MachineSubject) -> Offer | Obstacle:
         return Offer("Release", effect, lambda actor: pods_to_evict(actor, slot))
     if ShedRecord.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
         return Offer("Release", "The operator does not claim the machine again after its power cut or failed boot.")
-    return Obstacle("has no claim to release")
+    return NotOffered("has no claim to release")
 
 
-def _offer_reclaim(machine: MachineSubject) -> Offer | Obstacle:
+def _offer_reclaim(machine: MachineSubject) -> Offer | NotOffered:
     if machine.objects.reclaim is not None:
         return _ALREADY_RECLAIMED
     if machine.target.deleting:
-        return Obstacle("is being deleted")
+        return NotOffered("is being deleted")
     return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, machine.target))
 
 
-def _offer_return(machine: MachineSubject) -> Offer | Obstacle:
+def _offer_return(machine: MachineSubject) -> Offer | NotOffered:
     reclaim = machine.objects.reclaim
     return _NOT_RECLAIMED if reclaim is None or reclaim.deleting else Offer("Return", _RETURNED)
 
 
-def _return(actor: Actor, user: User, machine: MachineSubject, _: ActionRequest) -> Outcome:
+def _return(actor: Actor, user: User, machine: MachineSubject, _: ActionBody) -> Outcome:
     forbidden = [schedule for schedule in machine.objects.schedules if not user.may(Action.FOLLOW, schedule)]
     outcome = reclaims.return_machine(actor, machine.target, keep_disabled=bool(forbidden))
     for schedule in forbidden:
@@ -186,22 +187,22 @@ def _return(actor: Actor, user: User, machine: MachineSubject, _: ActionRequest)
     return outcome
 
 
-def _offer_capi_reclaim(schedule: ScheduleSubject) -> Offer | Obstacle:
+def _offer_capi_reclaim(schedule: ScheduleSubject) -> Offer | NotOffered:
     target = schedule.target
     if target.spec.slot_ref is not None:
-        return Obstacle(f"has a slot. Reclaim the machine {target.spec.slot_ref.name} instead")
+        return NotOffered(f"has a slot. Reclaim the machine {target.spec.slot_ref.name} instead")
     if is_capi_reclaimed(target):
         return _ALREADY_RECLAIMED
     if target.status.node_ref is None:
-        return Obstacle("has no machine in the cluster")
+        return NotOffered("has no machine in the cluster")
     if target.status.workload_cluster is not None:  # The web UI does not connect to other clusters for a user.
-        return Obstacle(f"is in a workload cluster. Run `homelab-autoscaler reclaim sm/{target.name}` instead")
+        return NotOffered(f"is in a workload cluster. Run `homelab-autoscaler reclaim sm/{target.name}` instead")
     return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, target))
 
 
-def _offer_capi_return(schedule: ScheduleSubject) -> Offer | Obstacle:
+def _offer_capi_return(schedule: ScheduleSubject) -> Offer | NotOffered:
     if (slot := schedule.target.spec.slot_ref) is not None:
-        return Obstacle(f"has a slot. Return the machine {slot.name} instead")
+        return NotOffered(f"has a slot. Return the machine {slot.name} instead")
     return Offer("Return", _RETURNED) if is_capi_reclaimed(schedule.target) else _NOT_RECLAIMED
 
 
@@ -211,40 +212,40 @@ def _scheduled_pods(schedule: ScheduleSubject) -> Callable[[Actor], AffectedPods
     return lambda actor: pods_to_evict(actor, schedule.slot or schedule.target)
 
 
-def _override_obstacle(schedule: ScheduleSubject) -> Obstacle | None:
+def _override_obstacle(schedule: ScheduleSubject) -> NotOffered | None:
     state = schedule.state
     if not state.in_effect or schedule.target.deleting:
-        return Obstacle("is not in effect. Enable it, and turn off spec.killSwitch")
+        return NotOffered("is not in effect. Enable it, and turn off spec.killSwitch")
     if state.calendar is None:
-        return Obstacle(f"cannot be evaluated: {state.blocking_error or 'its schedule provider has not answered'}")
+        return NotOffered(f"cannot be evaluated: {state.blocking_error or 'its schedule provider has not answered'}")
     return None
 
 
-def _offer_extend(schedule: ScheduleSubject) -> Offer | Obstacle:
+def _offer_extend(schedule: ScheduleSubject) -> Offer | NotOffered:
     state = schedule.state
     if obstacle := _override_obstacle(schedule):
         return obstacle
     if not state.in_window:
         return Offer("Open the schedule", "A window opens now.")
     if state.change is None and not schedule.target.spec.schedule.is_reference:
-        return Obstacle("has a window that never closes")
+        return NotOffered("has a window that never closes")
     return Offer("Extend the schedule", "The open window closes later.")
 
 
-def _offer_skip(schedule: ScheduleSubject) -> Offer | Obstacle:
+def _offer_skip(schedule: ScheduleSubject) -> Offer | NotOffered:
     if obstacle := _override_obstacle(schedule):
         return obstacle
     if schedule.state.change is None or schedule.target.spec.schedule.is_reference:
-        return Obstacle("has no window with a known end")
+        return NotOffered("has no window with a known end")
     if schedule.state.in_window:
         return Offer("Skip this window", f"The open window closes now. {_DRAINED}", _scheduled_pods(schedule))
     return Offer("Skip the next window", "The machine does not join the cluster in the next window.")
 
 
-def _offer_follow(schedule: ScheduleSubject) -> Offer | Obstacle:
+def _offer_follow(schedule: ScheduleSubject) -> Offer | NotOffered:
     state = schedule.state
     if state.override is None or state.calendar is None:
-        return Obstacle("is neither extended nor skipped")
+        return NotOffered("is neither extended nor skipped")
     label = "Undo the extension" if state.override.open else "Undo the skip"
     if state.is_open and not is_window_open(state.calendar, schedule.at, None):
         return Offer(label, f"The window closes now. {_DRAINED}", _scheduled_pods(schedule))
@@ -256,64 +257,64 @@ def _offer_freeze(pool: PoolSubject) -> Offer:
     return Offer("Change the freeze" if pool.is_frozen else "Freeze", effect)
 
 
-def _freeze(actor: Actor, _: User, pool: PoolSubject, body: FreezeRequest) -> Outcome:
+def _freeze(actor: Actor, _: User, pool: PoolSubject, body: FreezeBody) -> Outcome:
     until = body.end(actor.clock.now(), MAX_FREEZE_DURATION)
     if until is None:
         raise InvalidInputError('until: a freeze needs an end. Set `until`, or set `for` to a duration such as "2h".')
     return freezes.freeze(actor, pool.target, until, body.reason)
 
 
-def _offer_unfreeze(pool: PoolSubject) -> Offer | Obstacle:
-    return Offer("Unfreeze", "Pending power operations resume.") if pool.is_frozen else Obstacle("is not frozen")
+def _offer_unfreeze(pool: PoolSubject) -> Offer | NotOffered:
+    return Offer("Unfreeze", "Pending power operations resume.") if pool.is_frozen else NotOffered("is not frozen")
 
 
-_HOURS: Final = (Choice("1 h", {"for": "1h"}), Choice("4 h", {"for": "4h"}))
-_IMMEDIATELY: Final = (Choice(fields={}),)
+_HOURS: Final = (MenuChoice("1 h", {"for": "1h"}), MenuChoice("4 h", {"for": "4h"}))
+_IMMEDIATELY: Final = (MenuChoice(fields={}),)
 
 CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
         Action.CLAIM,
         MachineSubject,
         "Power a machine on, or change the end of a user's claim.",
-        ClaimRequest,
+        ClaimBody,
         _offer_claim,
         _claim,
-        (*_HOURS, Choice("Until a time"), Choice("Until released", {})),
-        command="claim",
+        (*_HOURS, MenuChoice("Until a time"), MenuChoice("Until released", {})),
+        subcommand="claim",
     ),
     Control(
         Action.RELEASE,
         MachineSubject,
         "Release a machine's claim, which drains the machine and powers it off.",
-        ActionRequest,
+        ActionBody,
         _offer_release,
         lambda actor, _, machine, __: claims.release(actor, machine.claim or machine.target),
-        command="unclaim",
+        subcommand="unclaim",
     ),
     Control(
         Action.RECLAIM,
         MachineSubject,
         "Take a machine out of the cluster immediately, and leave it powered on.",
-        ReclaimRequest,
+        ReclaimBody,
         _offer_reclaim,
         lambda actor, _, machine, body: reclaims.reclaim(actor, machine.target, body.reason),
-        command="reclaim",
+        subcommand="reclaim",
     ),
     Control(
         Action.RETURN,
         MachineSubject,
         "Return a reclaimed machine to its pool.",
-        ActionRequest,
+        ActionBody,
         _offer_return,
         _return,
         _IMMEDIATELY,
-        command="return",
+        subcommand="return",
     ),
     Control(
         Action.EXTEND,
         ScheduleSubject,
         "Extend the open window of a schedule, or open one now.",
-        ExtendRequest,
+        ExtendBody,
         _offer_extend,
         lambda actor, _, schedule, body: schedules.extend(
             actor, schedule.target, schedules.parse_extension("for", body.duration)
@@ -324,7 +325,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         Action.SKIP,
         ScheduleSubject,
         "Close the open window of a schedule now, or skip the next one.",
-        ActionRequest,
+        ActionBody,
         _offer_skip,
         lambda actor, _, schedule, __: schedules.skip(actor, schedule.target),
     ),
@@ -332,7 +333,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         Action.FOLLOW,
         ScheduleSubject,
         "Undo an extension or a skip.",
-        ActionRequest,
+        ActionBody,
         _offer_follow,
         lambda actor, _, schedule, __: schedules.follow(actor, schedule.target),
         _IMMEDIATELY,
@@ -341,7 +342,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         Action.RECLAIM,
         ScheduleSubject,
         "Take a Cluster API machine out of the cluster immediately.",
-        ReclaimRequest,
+        ReclaimBody,
         _offer_capi_reclaim,
         lambda actor, _, schedule, body: reclaims.reclaim(actor, schedule.target, body.reason),
     ),
@@ -349,7 +350,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         Action.RETURN,
         ScheduleSubject,
         "Return a reclaimed Cluster API machine.",
-        ActionRequest,
+        ActionBody,
         _offer_capi_return,
         lambda actor, _, schedule, __: reclaims.return_machine(actor, schedule.target),
         _IMMEDIATELY,
@@ -358,7 +359,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         Action.UNFREEZE,
         PoolSubject,
         "End the freeze of a pool.",
-        ActionRequest,
+        ActionBody,
         _offer_unfreeze,
         lambda actor, _, pool, __: freezes.unfreeze(actor, pool.target),
         _IMMEDIATELY,
@@ -367,7 +368,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         Action.FREEZE,
         PoolSubject,
         "Freeze a pool, so that no machine is drained or powered on or off.",
-        FreezeRequest,
+        FreezeBody,
         _offer_freeze,
         _freeze,
     ),

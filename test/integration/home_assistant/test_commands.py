@@ -11,7 +11,7 @@ from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import NotClaimedError
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.home_assistant.commands import MAX_COMMAND_AGE, Command, CommandRunner
-from homelab_autoscaler.home_assistant.devices import Device, Switch
+from homelab_autoscaler.home_assistant.devices import HomeAssistantDevice, Switch
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apiserver import Fault
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.requirement("SEC-902")
 def run(lab, cached, switch, *, age=0):
     """Turn on a switch of a device that was built from `cached`."""
     received_at = lab.pool.clock.monotonic() - age
-    command = Command.parse(Device(cached, {}, {}), switch, b"ON", retained=False, received_at=received_at)
+    command = Command.parse(HomeAssistantDevice(cached, {}, {}), switch, b"ON", retained=False, received_at=received_at)
     return CommandRunner(Actor(lab.pool.client, lab.pool.clock), timedelta(hours=1)).run(command)
 
 

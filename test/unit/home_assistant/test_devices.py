@@ -9,7 +9,7 @@ from harness.builders import Builders, timestamp_at
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.cli.__main__ import main
-from homelab_autoscaler.home_assistant.devices import Device, DeviceReader, Switch
+from homelab_autoscaler.home_assistant.devices import DeviceReader, HomeAssistantDevice, Switch
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.views.snapshot import PoolSnapshot
@@ -24,7 +24,10 @@ def test_ids_are_valid_in_discovery_topics_and_do_not_collide():
     long = "x" * 251
     places = [("a", "b.c"), ("a", "b-c"), ("a-b", "c"), ("a", "b.c.status"), ("a", f"{long}.a"), ("a", f"{long}-a")]
     slots = [Builders.slot(metadata={"namespace": namespace, "name": name}) for namespace, name in places]
-    devices = [Device(target, {"status": None}, {}) for target in (*slots, Builders.slot("p"), Builders.group("p"))]
+    devices = [
+        HomeAssistantDevice(target, {"status": None}, {})
+        for target in (*slots, Builders.slot("p"), Builders.group("p"))
+    ]
     clusters = [Topics(name, "homeassistant") for name in ("home", "home-machine")]
     messages = [device_messages(topics, device, None) for topics in clusters for device in devices]
     assert len({topic for entry in messages for topic in entry}) == 2 * len(messages)
