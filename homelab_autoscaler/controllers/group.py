@@ -185,8 +185,11 @@ class GroupReconciler:
         for key in (group_denial_key(group.namespace, group.name), GLOBAL_KEY):
             denials = self._deps.denials.visible_denials(key)
             if denials:
-                message = self._deps.denials.summary(key)
-                if existing is None or existing.status != "True" or existing.reason != denials[0].reason:
+                message = details = self._deps.denials.summary(key)
+                if denials[0].namespace not in {"", group.namespace}:  # The pool's readers may not see that namespace.
+                    message = "a request in another namespace has been denied. The operator's log has the details"
+                if existing is None or (existing.status, existing.reason) != ("True", denials[0].reason):
+                    log.warning("API server denied a request", group=group.name, message=details)
                     self._deps.recorder.event(group, "Warning", events.REQUEST_DENIED, message, dedupe=(message,))
                 return [new_condition(GroupCondition.REQUEST_DENIED, True, denials[0].reason, message)]
         # Denials are kept in memory. Just after a restart, having none does not prove that the problem is fixed.

@@ -124,6 +124,7 @@ class ApiDenial:
         visible: Whether to report it. False for a webhook that has been unreachable only briefly.
         blocks_jobs: Whether to create no lifecycle Job before `retry_at`. Set for denials that a dry-run create of
             the Job cannot predict.
+        namespace: The namespace of the request, or "" if it has none.
     """
 
     request: str
@@ -135,6 +136,7 @@ class ApiDenial:
     retry_at: datetime
     visible: bool
     blocks_jobs: bool = False
+    namespace: str = ""
 
     def describe(self) -> str:
         """Return a message for users. It stays the same for as long as the denial lasts."""
@@ -202,6 +204,7 @@ class ApiDenials:
             reason=denial_reason(error),
             message=error.message,
             controller=controller,
+            namespace=request.namespace,
         )
 
     def _record_success(self, denial_key: DenialKey, request_key: _RequestKey) -> None:
@@ -300,6 +303,7 @@ class ApiDenials:
         reason: str,
         message: str,
         controller: str = "",
+        namespace: str = "",
     ) -> None:
         now = self._clock.now()
         with self._lock:
@@ -324,6 +328,7 @@ class ApiDenials:
                 retry_at=now + timedelta(seconds=backoff),
                 visible=reason != _WEBHOOK_UNREACHABLE or now >= since + timedelta(seconds=_WEBHOOK_GRACE_SECONDS),
                 blocks_jobs=blocks_jobs,
+                namespace=namespace,
             )
         self.on_change(denial_key)
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from aiohttp import web
 
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.runtime.http import parse_address
 from homelab_autoscaler.runtime.http.server import HttpServer, compress
 from homelab_autoscaler.runtime.webhook import ManagedCertificates, ManagedCertificatesOptions
@@ -117,7 +118,8 @@ def serve_web_ui(
     auth: Authenticator | None = None
     certificates = None
     if exposure.proxy or not _is_loopback(address):
-        cluster = ClusterAccess(Reviewer(manager.client, manager.clock), manager.clock, settings)
+        own_name = manager.client.create_json(SelfSubjectReview, {}, namespace=None).status.user_info.username
+        cluster = ClusterAccess(Reviewer(manager.client, manager.clock), manager.clock, settings, own_name)
         cluster.check_permissions()
         storage = load_session_storage(manager.client, exposure.namespace)
         proxy = exposure.proxy
@@ -161,6 +163,8 @@ async def _json_errors(request: web.Request, handler: Handler) -> web.StreamResp
 @web.middleware
 async def _etag(request: web.Request, handler: Handler) -> web.StreamResponse:
     response = await handler(request)
+    if request.method == "POST":  # The action has been performed, so its result must not become 304 Not Modified.
+        return response
     if isinstance(response, web.Response) and response.status == HTTPStatus.OK and isinstance(response.body, bytes):
         tag = hashlib.sha256(response.body).hexdigest()[:_ETAG_LENGTH]
         if any(cached.value in {tag, "*"} for cached in request.if_none_match or ()):

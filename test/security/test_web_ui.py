@@ -1,7 +1,10 @@
 """Users of the web UI and their attackers. The operator runs behind nginx, and has its own API server."""
 
 import contextlib
+import itertools
 import json
+import re
+from html import unescape
 from pathlib import Path
 
 import pytest
@@ -16,13 +19,14 @@ from installed.web import PROXY_SECRET, CookieClient, nginx
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
+from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.install.permissions import WEB_ACCOUNT
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import Client, ForbiddenError, MergePatch, SystemClock, load_config
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview, ServiceAccount
 from homelab_autoscaler.runtime.recorder import CoreEvent
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.web.auth.delegation import delegated_client
+from homelab_autoscaler.web.auth.delegation import DelegatedUser, delegated_client
 from homelab_autoscaler.web.auth.proxy import SECRET_HEADER
 from homelab_autoscaler.web.auth.sign_in import MAX_TOKEN_LENGTH
 from homelab_autoscaler.web.auth.tokens import ClusterAccess
@@ -199,6 +203,60 @@ def test_users_cannot_exceed_their_roles(site):
     assert not site.schedule(desk).spec.is_enabled
 
 
+def menu_entries(browser, machine):
+    """Return the last entry of each action in a machine's menu, as (`formaction` or `href`, URL) by action."""
+    page = browser.page(f"/dashboard/machines/{POOLS_NAMESPACE}/{machine}").text
+    menu = re.search(r'id="menu/machine">(</div>|.*?</details>)', page, re.DOTALL)[1]
+    entries = re.findall(r'(formaction|href)="([^"?]+/(\w+)[^"]*)"', menu)
+    return {action: (kind, unescape(url)) for kind, url, action in entries}
+
+
+def press(browser, kind, url):
+    """Press a button, or open and submit a form. Return the page that shows the result."""
+    if kind == "href":
+        form = browser.page(url).text
+        url = unescape(re.search(r'fields" method="post" action="([^"]+)"', form)[1])
+    response = browser.post_form(url, csrf_token=browser.csrf_token())
+    return browser.page(response.headers["Location"]).text if response.status == 303 else response.text
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("SEC-211")
+@pytest.mark.parametrize(
+    ("state", "offered"),
+    [
+        ("off", {"operator": "claim", "owner": "reclaim", "admin": "claim"}),
+        ("claimed", {"operator": "claim release", "owner": "reclaim", "admin": "claim release"}),
+        ("closed", {"operator": "", "owner": "reclaim", "admin": "claim extend"}),
+        ("forced", {"operator": "claim release", "owner": "reclaim", "admin": "claim release extend"}),
+        ("extended", {"operator": "release", "owner": "reclaim", "admin": "release extend skip follow"}),
+        ("reclaimed", {"operator": "", "owner": "return", "admin": ""}),
+    ],
+)
+def test_each_role_is_shown_only_buttons_that_work(site, state, offered):
+    pool, helper = site.cluster.pool(), site.sign_in(f"{state}-helper", "admin", "owner")
+    numbers = itertools.count()
+
+    def new_machine():
+        machine = site.add_machine(f"{state}-{next(numbers)}", scheduled=state not in {"off", "claimed"})
+        if state in {"claimed", "forced"}:
+            act(site, helper, api("machines", machine, "claim"), {"for": "2h", "force": True})
+        elif state == "extended":
+            act(site, helper, api("schedules", machine, "extend"), {"for": "1h"})
+            pool.until("the schedule claims it", lambda: pool.slot(machine).status.display_status != "Off")
+        elif state == "reclaimed":
+            act(site, helper, api("machines", machine, "reclaim"))
+            pool.until("the schedule is disabled", lambda: not site.schedule(machine).spec.is_enabled)
+        return machine
+
+    shown = new_machine()
+    for role, expected in offered.items():
+        browser = site.sign_in(f"{state}-{role}", role)
+        assert list(menu_entries(browser, shown)) == expected.split(), role
+        for action in expected.split():
+            assert "<b>Done.</b>" in press(browser, *menu_entries(browser, new_machine())[action]), (role, action)
+
+
 @pytest.mark.requirement("SEC-211")
 def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
     machine, neighbour = site.add_machine("private"), site.sign_in("nina", "admin", namespace="cellar")
@@ -347,7 +405,7 @@ def test_shared_service_account_sends_only_what_the_user_could_send(cluster):
         "verbs": ["create", "delete", "get", "patch"],
     }
     clock = SystemClock()
-    access = ClusterAccess(Reviewer(cluster.client, clock), clock, Settings())
+    access = ClusterAccess(Reviewer(cluster.client, clock), clock, Settings(), "operator")
     metadata = {"name": "shared", "annotations": {ANNOTATION_RECLAIM_DISABLED: "uid"}}
     spec = {"slotRef": {"name": "shared-slot"}, "schedule": ALWAYS_CLOSED, "enabled": False}
     cluster.client.create_json(ScheduledMachine, {"metadata": metadata, "spec": spec}, POOLS_NAMESPACE)
@@ -369,6 +427,14 @@ def test_shared_service_account_sends_only_what_the_user_could_send(cluster):
         ):
             with pytest.raises(ForbiddenError, match=f'User "{user.name}" {denial}'):
                 request()
+
+
+def test_forward_auth_user_is_not_offered_what_the_service_account_may_not_do(cluster):
+    clock = SystemClock()
+    access = ClusterAccess(Reviewer(cluster.client, clock), clock, Settings(), "operator")
+    user = DelegatedUser(access, OPERATOR_NAMESPACE, {"user": "root", "groups": ["system:masters"]})
+    capi_machine = ScheduledMachine.model_validate({"metadata": {"name": "capi"}, "spec": {"schedule": ALWAYS_CLOSED}})
+    assert [user.may(action, capi_machine) for action in (Action.RECLAIM, Action.RETURN)] == [False, True]
 
 
 @pytest.mark.requirement("SEC-217")

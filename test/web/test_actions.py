@@ -8,6 +8,7 @@ from zoneinfo import ZoneInfo
 import jsonschema_rs
 import pytest
 import structlog.testing
+from harness.schedule import ALWAYS_CLOSED
 from sample_homelab import SCHEDULE_VERSION, ZONE
 from web_site import GROUPS, READ, WebClient, create_user, username
 
@@ -18,7 +19,9 @@ from homelab_autoscaler.actions import schedules
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.cli.connection import connected
+from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.web.controls.bodies import ClaimBody
+from homelab_autoscaler.web.controls.subjects import ScheduleSubject
 from homelab_autoscaler.web.endpoints import openapi
 
 pytestmark = pytest.mark.any_control_plane
@@ -241,6 +244,48 @@ def test_closed_schedule_needs_force_and_undoing_an_extension_asks_first(homelab
     wait_for_menu(homelab, alice, key, "Undo the extension…")
 
 
+def test_undo_button_that_did_not_ask_first_is_rejected_once_it_would_drain_the_machine(homelab, alice, machine):
+    add_schedule(homelab, machine, is_open=True)
+    key = f"machine/homelab/{machine}"
+    alice.submit(wait_for_menu(homelab, alice, key, "Skip this window…")["4 h"])
+    stale_url, extended = wait_for_menu(homelab, alice, key, "Undo the extension"), override(homelab, machine)
+    # The regular window ends, and the extension does not.
+    closed = {"spec": {"schedule": {"hoursOfDay": [str((datetime.now(UTC).hour + 12) % 24)]}}}
+    homelab.plane.client.patch(f"{homelab.path('ScheduledMachine', SCHEDULE_VERSION)}/{machine}", closed)
+    assert "has changed since it was shown" in alice.submit(stale_url["Undo the extension"]).text
+    assert override(homelab, machine) == extended
+
+
+def test_manual_power_on_outside_the_window_is_kept_on_with_force(homelab, alice, machine):
+    add_schedule(homelab, machine, is_open=False)
+    request = {"call": "ManualPowerOn", "group": machine}
+    spec = {"slotRef": {"name": machine}, "request": request, "expiresAt": homelab.ago(-2)}
+    homelab.put("NodeClaim", f"{machine}-button", labels={names.LABEL_NODE: machine}, spec=spec)
+    key = f"machine/homelab/{machine}"
+    wait_for_menu(homelab, alice, key, "Skip the next window…")
+    assert "created for" in alice.submit(wait_for_menu(homelab, alice, key, "Release…")["Until released"]).text
+
+
+def test_form_says_that_a_claim_ends_with_the_open_window(homelab, alice, machine):
+    add_schedule(homelab, machine, is_open=True)
+    menu = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Skip this window…")
+    assert "ends earlier if the window" in alice.open_form(menu["Until a time…"])[0]
+
+
+def test_viewer_causes_only_one_warning_event_however_many_actions_they_try(homelab, port, alice, machine):
+    viewer = WebClient(port, create_user(homelab.plane, machine, READ))
+    for action in ("claim", "release", "reclaim", "return"):
+        assert viewer.act(f"machines/homelab/{machine}/{action}").status == 403
+    alice.act(f"machines/homelab/{machine}/claim")
+
+    def reasons():
+        events = homelab.plane.client.list(homelab.path("Event", "v1"))["items"]
+        found = sorted(event["reason"] for event in events if event["involvedObject"]["name"] == machine)
+        return "ActionPerformed" in found and found
+
+    assert homelab.plane.eventually(reasons, "the last event") == ["ActionPerformed", "ActionRejected"]
+
+
 def test_owner_can_reclaim_and_return_only_their_machine(homelab, port, alice, machine):
     reclaims = {"apiGroups": GROUPS, "resources": ["nodereclaims"]}
     own = reclaims | {"verbs": ["reclaim", "delete"], "resourceNames": [machine]}
@@ -299,6 +344,16 @@ def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, m
     assert annotations[names.ANNOTATION_RECLAIM_REASON] == f"by {ALICE}"
 
 
+def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclaim():
+    def revision(request_id):
+        metadata = {"name": "desk", "annotations": {ANNOTATION_RECLAIM_DISABLED: request_id}}
+        spec = {"schedule": {**ALWAYS_CLOSED, "enabled": False}}
+        schedule, now = ScheduledMachine.model_validate({"metadata": metadata, "spec": spec}), datetime.now(UTC)
+        return ScheduleSubject(schedule, evaluate_schedule(schedule, now), None, now).revision
+
+    assert revision("first") == revision("first") != revision("second")
+
+
 @pytest.mark.parametrize(
     ("path", "body", "status", "error"),
     [
@@ -325,6 +380,8 @@ def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, m
         ("machines/homelab/rack-4/claim?for=1h", "{}", 400, "no query parameters"),
         ("machines/homelab/rack-4/claim", '{"revision": "old"}', 409, "has changed"),
         ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u001b"}', 422, "reason: "),
+        ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u009b"}', 422, "contains a control character"),
+        ("machines/homelab/rack-4/reclaim", '{"reason": "a\\u202e"}', 422, "contains a control character"),
         ("machines/homelab/rack-4/reclaim", '{"reason": "\\ud800"}', 422, "reason: "),
         ("machines/homelab/rack-4/release", "{}", 409, "has no claim"),
         ("machines/homelab/rack-4/return", "{}", 409, "is not reclaimed"),

@@ -22,7 +22,7 @@ def dashboard(control_plane):
 
     async def act(_):
         server.writes += 1
-        return web.Response()
+        return web.Response(text="done")
 
     with connected(str(control_plane.kubeconfig)) as (client, _, clock):
         auth = local.KubeconfigAuth(client, clock)
@@ -91,3 +91,15 @@ def test_write_needs_the_own_origin_and_the_csrf_token_of_the_session(dashboard)
 
     assert browser.post_form(ACT, {"Origin": own}, csrf_token=token).status == 200
     assert browser.post_json(ACT, headers={"Sec-Fetch-Site": "same-origin"}).status == 200
+
+
+def test_malformed_cookie_and_form_charset_are_rejected_without_an_internal_error(dashboard):
+    browser = open_start_url(dashboard)
+    (name,) = browser.cookies
+    assert CookieClient(dashboard.port, tls=False, **{name: "\xff"}).page().status == 401
+    content_type = {"Content-Type": "application/x-www-form-urlencoded; charset=unicode_escape"}
+    assert browser.request(ACT, content_type, rb"csrf_token=\ud800%23%23").status == 415
+
+
+def test_result_of_a_write_is_never_replaced_by_not_modified(dashboard):
+    assert open_start_url(dashboard).post_json(ACT, headers={"If-None-Match": "*"}).status == 200

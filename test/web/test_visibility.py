@@ -5,6 +5,7 @@ from http_helpers import open_response
 from sample_homelab import API_VERSION
 from web_site import EVERYTHING, RBAC, READ, WebClient, create_user
 
+from homelab_autoscaler.web.auth.user import Reviewer
 from homelab_autoscaler.web.controls.table import CONTROLS
 
 pytestmark = pytest.mark.any_control_plane
@@ -45,6 +46,14 @@ def test_unreadable_namespace_does_not_reveal_which_machines_exist(alice, neighb
     for path in ("homelab/rack-1", "homelab/nothing", "nowhere/nothing", "homelab/rack-1/release"):
         assert neighbor.get(f"{prefix}/machines/{path}").status == 403
     assert neighbor.get(f"{prefix}/machines/attic/rack-1").status == 404
+
+
+def test_invalid_namespace_causes_no_review_that_would_be_cached(neighbor, monkeypatch):
+    reviewed, review = [], Reviewer.review
+    monkeypatch.setattr(Reviewer, "review", lambda *arguments: reviewed.append(arguments[2]) or review(*arguments))
+    for namespace in ("x" * 64, "X" * 63, "y" * 63):
+        assert neighbor.get(f"/api/v1/machines/{namespace}/m").status == 403
+    assert [access.namespace for access in reviewed if access != "/dashboard"] == ["y" * 63]
 
 
 def test_stream_has_only_the_changes_of_readable_namespaces(homelab, port, alice, neighbor):

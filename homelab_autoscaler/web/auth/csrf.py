@@ -84,9 +84,12 @@ async def check_body(request: web.Request) -> None:
         return
     if request.content_type != _FORM or request.path.startswith(API):
         raise web.HTTPUnsupportedMediaType(text="Set the header `Content-Type: application/json`.\n")
+    # aiohttp would use any Python codec. Some are slow, and some return text that cannot be encoded again.
+    if (request.charset or "utf-8").lower() != "utf-8":
+        raise web.HTTPUnsupportedMediaType(text="The form has another charset than UTF-8. Send it as UTF-8.\n")
     try:
         data = await request.post()
-    except (ValueError, LookupError):
+    except ValueError:
         raise web.HTTPBadRequest(text="The form is not valid UTF-8.\n") from None
     if not CsrfForm(request, data).validate():
         raise web.HTTPForbidden(

@@ -8,18 +8,21 @@ are derived from the request, so a change to an action cannot bypass them. The a
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.actions.access import Access
-from homelab_autoscaler.install.permissions import WEB_ACCOUNT
+from homelab_autoscaler.actions.access import Access, required_access
+from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS
 from homelab_autoscaler.install.policies.users import FORCE, RECLAIM
 from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.web.auth.tokens import ClusterUser
 
 if TYPE_CHECKING:
-    from homelab_api.meta import JsonObject
+    from homelab_api.meta import JsonObject, KubeObject
+    from homelab_autoscaler.actions.access import Action
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.runtime.client.request import RequestInfo
     from homelab_autoscaler.web.auth.tokens import ClusterAccess
@@ -29,6 +32,21 @@ _TOKEN_SECONDS: Final = 600
 _ANNOTATIONS_WITHOUT_FORCE: Final = frozenset(
     {names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER, names.ANNOTATION_END_REASON}
 )
+_GRANTED: Final = frozenset(
+    (verb, permission.group, permission.resource) for permission in WEB_ACCOUNT_PERMISSIONS for verb in permission.verbs
+)
+
+
+class DelegatedUser(ClusterUser):
+    """A user for whom the ServiceAccount in `namespace` acts."""
+
+    def __init__(self, cluster: ClusterAccess, namespace: str, subject: JsonObject) -> None:
+        super().__init__(cluster, subject, partial(delegated_client, cluster, namespace, subject))
+
+    def may(self, action: Action, target: KubeObject) -> bool:
+        """Return whether both the user and the ServiceAccount have the permissions for an action."""
+        needed = {(access.verb, access.group, access.resource) for access in required_access(action, target)}
+        return needed <= _GRANTED and super().may(action, target)
 
 
 def delegated_client(cluster: ClusterAccess, namespace: str, subject: JsonObject) -> Client:

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 from aiohttp_session import get_session, new_session
-from aiohttp_session.cookie_storage import EncryptedCookieStorage
 
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.web.auth.base import Authenticator, bearer_token, is_same_secret
+from homelab_autoscaler.web.auth.sessions import CookieStorage
 from homelab_autoscaler.web.auth.user import Reviewer, User
 from homelab_autoscaler.web.urls import DASHBOARD
 
@@ -80,11 +80,11 @@ class KubeconfigAuth(Authenticator):
         self._session_key = secrets.token_bytes(32)
         self._user = _KubeconfigUser(client, clock)
 
-    def session_storage(self, request: web.Request) -> EncryptedCookieStorage:
+    def session_storage(self, request: web.Request) -> CookieStorage:
         """Return a storage whose cookie name has the port, so that several dashboards can run at once."""
         port = request.get_extra_info("sockname", ("", 0))[1]
         # Without Secure, because Safari rejects such a cookie from http://localhost.
-        return EncryptedCookieStorage(self._session_key, cookie_name=f"homelab-session-{port}", samesite="Lax")
+        return CookieStorage(self._session_key, cookie_name=f"homelab-session-{port}", samesite="Lax")
 
     async def authenticate(self, request: web.Request) -> User:
         """Return the kubeconfig's user, or redirect to a URL without the secret."""

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from aiohttp import web
 
 from homelab_autoscaler.web.auth.base import Authenticator, bearer_token, is_same_secret, single_header
-from homelab_autoscaler.web.auth.delegation import delegated_client
-from homelab_autoscaler.web.auth.tokens import ClusterUser, TokenVerifier
+from homelab_autoscaler.web.auth.delegation import DelegatedUser
+from homelab_autoscaler.web.auth.tokens import TokenVerifier
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -26,6 +25,8 @@ STREAM_SECONDS: Final = 300.0
 """A stream ends after this time, because only the proxy can tell whether the user is still signed in."""
 _MIN_SECRET_LENGTH: Final = 32
 _MAX_NAME_LENGTH: Final = 256
+_PADDING: Final = " \t"
+"""Stripping all Unicode spaces would turn "admin" with a trailing no-break space into the user "admin"."""
 _STARTED_AT: Final = web.RequestKey("started_at", float)
 
 
@@ -92,8 +93,7 @@ class ProxyAuth(Authenticator):
         now = self._cluster.clock.monotonic()
         if now - request.setdefault(_STARTED_AT, now) > STREAM_SECONDS:
             raise _unauthorized("Send the request again")
-        subject = self._read_subject(request)
-        return ClusterUser(self._cluster, subject, partial(delegated_client, self._cluster, self._namespace, subject))
+        return DelegatedUser(self._cluster, self._namespace, self._read_subject(request))
 
     def _is_from_proxy(self, request: web.Request) -> bool:
         try:
@@ -106,7 +106,7 @@ class ProxyAuth(Authenticator):
 
     def _read_subject(self, request: web.Request) -> JsonObject:
         options = self._options
-        user = single_header(request, options.user_header).strip()
+        user = single_header(request, options.user_header).strip(_PADDING)
         group_lists = request.headers.getall(options.groups_header, [])
         # A proxy that appends to a client's header, instead of replacing it, repeats it or joins both with a comma.
         if not user or "," in user or len(group_lists) > 1:
@@ -114,7 +114,7 @@ class ProxyAuth(Authenticator):
                 f"The proxy must send one username in the header {options.user_header}, and no header twice. Check "
                 "its configuration and the Helm value webUI.forwardAuth.userHeader"
             )
-        groups = [group.strip() for text in group_lists for group in text.split(options.groups_separator)]
+        groups = [group.strip(_PADDING) for text in group_lists for group in text.split(options.groups_separator)]
         user, *groups = (options.prefix + name for name in (user, *groups) if name)
         for name in (user, *groups):
             # Kubernetes reserves this prefix. For example, the group system:masters bypasses RBAC.

@@ -11,6 +11,8 @@ from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.runtime.certs.store import SecretStore, read_entry
 
 if TYPE_CHECKING:
+    from aiohttp import web
+
     from homelab_autoscaler.runtime import Client
 
 SESSION_COOKIE: Final = "__Host-homelab-session"
@@ -20,7 +22,16 @@ _KEY_ENTRY: Final = "session.key"
 _KEY_BYTES: Final = 32
 
 
-def load_session_storage(client: Client, namespace: str) -> EncryptedCookieStorage:
+class CookieStorage(EncryptedCookieStorage):
+    """Keeps a session in an encrypted cookie."""
+
+    def load_cookie(self, request: web.Request) -> str | None:
+        """Return the cookie's value. Ignore one that is not ASCII, for which the library would raise an exception."""
+        value = super().load_cookie(request)
+        return value if value and value.isascii() else None
+
+
+def load_session_storage(client: Client, namespace: str) -> CookieStorage:
     """Return a storage with the key in the web UI's Secret, which all replicas share. A missing key is created.
 
     Raises:
@@ -32,4 +43,4 @@ def load_session_storage(client: Client, namespace: str) -> EncryptedCookieStora
         # If another replica wrote first, this returns what it stored.
         secret = store.write(WEB_UI_SERVICE, {_KEY_ENTRY: secrets.token_bytes(_KEY_BYTES)}, secret)
     # With Strict, a link from another site would lead to the sign-in page.
-    return EncryptedCookieStorage(key, cookie_name=SESSION_COOKIE, max_age=SESSION_SECONDS, secure=True, samesite="Lax")
+    return CookieStorage(key, cookie_name=SESSION_COOKIE, max_age=SESSION_SECONDS, secure=True, samesite="Lax")

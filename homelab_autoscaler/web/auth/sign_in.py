@@ -90,7 +90,10 @@ class SignInAuth(Authenticator):
         if not form.token.validate(form):  # The middleware has checked the CSRF token.
             return _page(request, form.token.errors[0], HTTPStatus.BAD_REQUEST)
         token = form.token.data or ""
-        user = await self._new_tokens.find_user(token)
+        try:
+            user = await self._new_tokens.find_user(token)
+        except web.HTTPForbidden as rejection:
+            return _page(request, rejection.text or "", rejection.status)
         if user is None:
             error = "The cluster rejected this token. It may be incomplete or expired. Create a new one."
             return _page(request, error, HTTPStatus.FORBIDDEN)

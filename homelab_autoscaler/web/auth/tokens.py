@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import re
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 
 _log = structlog.get_logger("homelab_autoscaler.web")
 
+_NAMESPACE: Final = re.compile("[-a-z0-9]{0,63}")
 _TOKEN_CACHE_SIZE: Final = 512
 _REVIEW_LOCK_TIMEOUT: Final = 5.0
 """Seconds that a request waits for other reviews to finish."""
@@ -38,11 +40,16 @@ _REVIEW_LOCK_TIMEOUT: Final = 5.0
 
 @dataclass(frozen=True, slots=True)
 class ClusterAccess:
-    """The operator's connection to the cluster. Its credentials are used for reviews, never for actions."""
+    """The operator's connection to the cluster. Its credentials are used for reviews, never for actions.
+
+    Attributes:
+        operator_name: The operator's own username, whose tokens are rejected.
+    """
 
     reviewer: Reviewer
     clock: Clock
     settings: Settings
+    operator_name: str
 
     def client_for(self, token: str) -> Client:
         """Return a new client whose only credential is `token`."""
@@ -96,7 +103,8 @@ class ClusterUser(User):
     def may_read(self, namespace: str) -> bool:
         """Return whether the user may list slots in the namespace, or has the role for reading the whole web UI."""
         list_slots = Access("list", Node.resource.group, Node.resource.plural, namespace)
-        return self._is_allowed(DASHBOARD) or self._is_allowed(list_slots)
+        # The name can come from a URL, and each decision is cached. Long names would fill the operator's memory.
+        return self._is_allowed(DASHBOARD) or (bool(_NAMESPACE.fullmatch(namespace)) and self._is_allowed(list_slots))
 
     @contextmanager
     def actor(self, zone: tzinfo | None = None) -> Iterator[Actor]:
@@ -132,6 +140,7 @@ class TokenVerifier:
 
         Raises:
             web.HTTPServiceUnavailable: The token could not be reviewed.
+            web.HTTPForbidden: The token is the operator's, which the admission policies for users do not check.
         """
         if not token:
             return None
@@ -145,6 +154,11 @@ class TokenVerifier:
         if result.subject is None:
             return None
         cluster = self._cluster
+        if result.subject["user"] == cluster.operator_name:
+            raise web.HTTPForbidden(
+                text="This is a token of the operator, which the web UI never acts with. Create another "
+                "ServiceAccount, and use its token.\n"
+            )
         return ClusterUser(cluster, result.subject, lambda: cluster.client_for(token), can_sign_out=self._can_sign_out)
 
     async def require_user(self, token: str) -> User:

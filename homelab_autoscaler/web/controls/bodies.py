@@ -26,9 +26,11 @@ if TYPE_CHECKING:
 MAX_REASON_LENGTH: Final = 120
 """Leaves room for the user's name in the 200 characters that a condition quotes."""
 _LOCAL_TIME: Final = re.compile(r"(\d{4}-\d\d-\d\d[T ])?\d?\d:\d\d(:\d\d)?")
+_CONTROL_CHARACTERS: Final = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
+"""Includes those that change the direction of text, which could disguise the name that follows a reason."""
 
 ShortText = Annotated[str, Field(max_length=64)]
-Reason = Annotated[str, Field(max_length=MAX_REASON_LENGTH, pattern=r"^[^\x00-\x1f\x7f]*$")]
+Reason = Annotated[str, Field(max_length=MAX_REASON_LENGTH, pattern=f"^[^{_CONTROL_CHARACTERS}]*$")]
 
 
 class ActionBody(BaseModel):

@@ -38,6 +38,8 @@ _TIME_LIMIT: Final = 30.0
 """Total seconds allowed for the API requests of one action."""
 _REPEAT_SECONDS: Final = 10.0
 """For this long, a repeated request, such as a double tap, gets the result of the first one."""
+_REJECTION_SECONDS: Final = 600.0
+"""An object gains one warning in five minutes. A viewer who could record more would suppress the operator's own."""
 _REMEMBERED_RESULTS: Final = 64
 _LOCKS: Final = 16
 _CACHE_WAIT_SECONDS: Final = 2.0
@@ -178,8 +180,9 @@ class ActionRunner:
             return
         message = f'Action "{action}" by {sanitize_message(user)} in the web UI: {result}'
         if is_rejected:
-            # The events of an object are rate limited, so a user who may not act must not be able to record many.
-            recorder.event(subject.target, "Warning", "ActionRejected", message, dedupe=(user, action))
+            recorder.event(
+                subject.target, "Warning", "ActionRejected", message, dedupe=(user,), dedupe_window=_REJECTION_SECONDS
+            )
         else:
             recorder.event(subject.target, "Normal", "ActionPerformed", message)
 

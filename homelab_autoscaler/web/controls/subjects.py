@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Final, Self, TypeAlias
 
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -15,6 +15,7 @@ from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
+from homelab_autoscaler.schedule.window import is_window_open
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from homelab_autoscaler.views.machine import MachineObjects, find_machine
 from homelab_autoscaler.web.visibility import not_found
@@ -72,8 +73,15 @@ class ScheduleSubject:
         """Changes whenever an action on the subject would have a different effect."""
         schedule, node = self.target, self.target.status.node_ref
         override = schedule.metadata.annotations.get(ANNOTATION_OVERRIDE)
-        machine = (schedule.spec.slot_ref, node and node.uid, is_capi_reclaimed(schedule))
-        return _digest(schedule.uid, override, self.state.in_window, self.state.change, machine)
+        reclaim = (is_capi_reclaimed(schedule), schedule.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED))
+        window = (self.state.in_window, self.state.change, self.is_open_only_by_override)
+        return _digest(schedule.uid, override, window, schedule.spec.slot_ref, node and node.uid, reclaim)
+
+    @property
+    def is_open_only_by_override(self) -> bool:
+        """Whether removing the override closes the window, which drains the machine."""
+        state = self.state
+        return state.is_open and state.calendar is not None and not is_window_open(state.calendar, self.at, None)
 
     @property
     def zone(self) -> str:

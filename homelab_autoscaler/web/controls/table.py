@@ -12,10 +12,10 @@ from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.actions.errors import ClosedWindowError, InvalidInputError
 from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import describe_requester
+from homelab_autoscaler.claim.sources import MANUAL, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
-from homelab_autoscaler.schedule.window import is_window_open
+from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_record import ShedRecord
@@ -112,6 +112,7 @@ _RECLAIMED: Final = (
     "The machine leaves the cluster immediately and is not powered on or off until it is returned. Its pods are "
     "deleted with a grace period of one second, ignoring PodDisruptionBudgets."
 )
+_ENDS_WITH_WINDOW: Final = " The claim ends earlier if the window of the machine's schedule closes."
 _RETURNED: Final = "The machine can be used by the cluster again."
 _NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
@@ -136,13 +137,17 @@ def _claim_obstacle(machine: MachineSubject) -> str:
 
 
 def _offer_claim(machine: MachineSubject) -> Offer | NotOffered:
-    if machine.is_claimed_by_user and machine.objects.reclaim is None:
-        return Offer("Keep on", "The machine's claim gets a new end. After that, the machine is powered off.")
+    claim, schedule = machine.claim, machine.schedule
+    # "Until released" replaces the claim of a manual power-on, so that case needs the checks of a new claim.
+    if claim and source_of(claim) is MANUAL and machine.objects.reclaim is None:
+        effect = "The machine's claim gets a new end. After that, the machine is powered off."
+        return Offer("Keep on", effect + (_ENDS_WITH_WINDOW if schedule and not ignores_schedule(claim) else ""))
     if obstacle := _claim_obstacle(machine):
         return NotOffered(obstacle)
     is_off = machine.target.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
-    is_closed = machine.schedule is not None and not machine.schedule.state.is_open
+    is_closed = schedule is not None and not schedule.state.is_open
     effect = "The machine stays on until its claim ends. Then it is drained and powered off."
+    effect += _ENDS_WITH_WINDOW if schedule and not is_closed else ""
     return Offer("Power on" if is_off else "Keep on", effect, force=is_closed, is_primary=is_off)
 
 
@@ -247,7 +252,7 @@ def _offer_follow(schedule: ScheduleSubject) -> Offer | NotOffered:
     if state.override is None or state.calendar is None:
         return NotOffered("is neither extended nor skipped")
     label = "Undo the extension" if state.override.open else "Undo the skip"
-    if state.is_open and not is_window_open(state.calendar, schedule.at, None):
+    if schedule.is_open_only_by_override:
         return Offer(label, f"The window closes now. {_DRAINED}", _scheduled_pods(schedule))
     return Offer(label, "The machine follows its schedule again.")
 

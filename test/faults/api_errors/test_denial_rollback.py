@@ -4,7 +4,9 @@ import orjson
 import pytest
 from virtual.queries import is_off_and_idle, job_commands
 
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Group, SlotCondition
+from homelab_autoscaler.runtime import ForbiddenError
 
 pytestmark = pytest.mark.faults
 
@@ -185,3 +187,19 @@ def test_denial_condition_is_cleared_when_operation_is_obsolete(cluster, deny_re
     cluster.run(2 * cluster.settings.idle_resync)
     assert not cluster.condition(cluster.slot(), SlotCondition.REQUEST_DENIED)
     assert job_commands(cluster) == ["off"]
+
+
+@pytest.mark.parametrize("is_own_namespace", [True, False])
+def test_pool_reports_a_denial_in_another_namespace_without_naming_its_object(cluster, deny_requests, is_own_namespace):
+    cluster.add_machine()
+    namespace = cluster.slot().namespace if is_own_namespace else "tenant"
+    deny_requests(lambda _method, path, _body: path.endswith("/pods/payroll"))
+    with pytest.raises(ForbiddenError):
+        cluster.operator.client.get(Pod, "payroll", namespace)
+
+    def denial():
+        return cluster.condition(cluster.get(Group, "pool"), "RequestDenied")
+
+    cluster.until("the pool reports it", denial, within=60)
+    assert ("payroll" in denial().message) is is_own_namespace
+    assert any("payroll" in event.message for event in cluster.reported) is is_own_namespace

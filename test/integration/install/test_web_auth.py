@@ -160,6 +160,15 @@ def test_sign_in_explains_bad_tokens_and_redirects_only_to_the_web_ui(cluster, s
         assert browser.sign_in(token, f"?next={target}").headers["Location"] == "/dashboard"
 
 
+@pytest.mark.requirement("SEC-217")
+def test_token_of_the_operator_is_rejected(cluster, site):
+    token = cluster.client.request_token(OPERATOR_NAMESPACE, MANAGER_USER.rpartition(":")[2], 600)
+    browser = CookieClient(site.port)
+    for response in (browser.sign_in(token), CookieClient(site.port, {"Authorization": f"Bearer {token}"}).page()):
+        assert (response.status, "token of the operator" in response.text) == (403, True)
+    assert browser.page().status == 303
+
+
 @pytest.mark.requirement("SEC-213")
 @pytest.mark.parametrize("cause", ["revoked", "expired"])
 def test_session_and_its_stream_end(cluster, site, cause):
@@ -225,6 +234,8 @@ def test_proxy_secret_is_read_for_each_request_and_streams_end(cluster, tmp_path
         assert CookieClient(site.port, {SECRET_HEADER: "", "X-User": "ada"}).page().status == 503
         file.write_text(f"{PROXY_SECRET}\n")
         after_cache_expiry(site, lambda: proxy.page().text.startswith("web:ada True "), "the group's role applies")
+        lookalike = {SECRET_HEADER: PROXY_SECRET, "X-User": "ada\N{NO-BREAK SPACE}".encode()}
+        assert CookieClient(site.port, lookalike).page().status == 403
         with proxy.open("/live") as live:
             assert live.readline() == b":\n"
             site.clock.passed += STREAM_SECONDS + 1

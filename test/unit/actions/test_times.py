@@ -43,6 +43,7 @@ def test_end_time_accepts_time_of_day_duration_and_timestamp(text, now, expected
         ("90", "not a valid time"),
         ("2026-03-05T00:00:00", "not a valid time"),
         ("0s", "past"),
+        ("500ms", "past"),
         ("2026-03-01T00:00:00Z", "past"),
         ("169h", "more than 7 days in the future"),
         ("99999999999999h", "not a valid time"),
