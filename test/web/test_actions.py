@@ -73,10 +73,10 @@ def add_pod(homelab, machine):
 @pytest.mark.parametrize(
     ("key", "labels"),
     [
-        ("machine/homelab/rack-1", ["Release…", "Reclaim…"]),  # Cluster Autoscaler has claimed it.
-        ("machine/homelab/rack-2", [*POWER_ON, "Release…", "Reclaim…"]),  # A user has claimed it.
+        ("machine/homelab/rack-1", ["Power off (release)…", "Reclaim…"]),  # Cluster Autoscaler has claimed it.
+        ("machine/homelab/rack-2", [*POWER_ON, "Power off (release)…", "Reclaim…"]),  # A user has claimed it.
         ("machine/homelab/rack-4", [*POWER_ON, "Reclaim…"]),
-        ("machine/homelab/desk-1", [*POWER_ON, "Reclaim…", "Skip the next window…"]),
+        ("machine/homelab/desk-1", [*POWER_ON, "Reclaim…", "Open the schedule…", "Skip the next window…"]),
         ("machine/homelab/desk-2", ["Return"]),
         ("pool/homelab/rack", ["Freeze…"]),
     ],
@@ -102,7 +102,7 @@ def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, 
     assert (response.status, created["spec"]["requestedBy"]) == (303, ALICE)
     assert hours_until(created["spec"]["expiresAt"]) == 1
     assert f"{machine} is claimed until <time" in response.text
-    assert "Release…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
+    assert "Power off (release)…" in response.text.partition(f"menu/{key}")[2].partition("</details>")[0]
     assert "is claimed" not in alice.get(response.headers["Location"]).text.partition("<main")[0], "shown only once"
     page = f"/dashboard/machines/homelab/{machine}"
     assert f"requested by a user ({ALICE})" in alice.get(page).text
@@ -183,7 +183,7 @@ def test_local_times_around_daylight_saving_changes_are_not_guessed_early():
 def test_confirmation_lists_the_pods_and_does_not_release_a_later_claim(homelab, alice, machine):
     add_pod(homelab, machine)
     alice.act(f"machines/homelab/{machine}/claim")
-    link = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Release…")["Release…"]
+    link = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Power off (release)…")["Power off (release)…"]
     text, stale_url = alice.open_form(link)
     assert f"homelab/on-{machine}" in text
     (first,) = claims(homelab, machine)
@@ -198,11 +198,12 @@ def test_confirmation_lists_the_pods_and_does_not_release_a_later_claim(homelab,
 
 def test_simultaneous_and_repeated_requests_extend_a_schedule_once(homelab, alice, machine):
     add_schedule(homelab, machine, is_open=False)
-    url = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Skip the next window…")["4 h"]
+    menu = wait_for_menu(homelab, alice, f"machine/homelab/{machine}", "Open the schedule…")
+    url, fields = alice.open_form(menu["Open the schedule…"])[1], {"for": "4h"}
     with ThreadPoolExecutor(3) as pool:
-        responses = list(pool.map(lambda _: alice.submit(url), range(3)))
+        responses = list(pool.map(lambda _: alice.submit(url, **fields), range(3)))
     assert [response.status for response in responses] == [303] * 3
-    assert "is kept open until" in alice.submit(url).text
+    assert "is kept open until" in alice.submit(url, **fields).text
     assert hours_until(override(homelab, machine).partition("/")[0]) == 4
 
 
@@ -333,7 +334,7 @@ def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, m
     key = f"schedule/homelab/{machine}"
     homelab.plane.eventually(lambda: f"menu/{key}" in alice.get("/dashboard").text, "the schedule")
     menu = wait_for_menu(homelab, alice, key, "Reclaim…")
-    assert list(menu) == ["1 h", "4 h", "Skip this window…", "Reclaim…"]
+    assert list(menu) == ["+1 h", "+4 h", "Skip this window…", "Reclaim…"]
     workload = {"secretName": "lab-kubeconfig", "serverHash": "0" * 16}
     homelab.report("ScheduledMachine", machine, {"workloadCluster": workload}, SCHEDULE_VERSION)
     assert f"reclaim sm/{machine}" in alice.act(f"schedules/homelab/{machine}/reclaim").json["error"]

@@ -101,8 +101,8 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     notice.get_by_role("link", name="Close").tap()
     expect(notice).to_be_empty()
     menu.locator("summary").tap()
-    menu.get_by_role("link", name="Release").tap()
-    page.get_by_role("button", name="Release").tap()
+    menu.get_by_role("link", name="Power off").tap()
+    page.get_by_role("button", name="Power off").tap()
     expect(notice).to_contain_text("will be drained")
     assert claims(homelab, machine) == []
 
@@ -120,10 +120,10 @@ def test_live_update_keeps_the_open_menu_and_the_focus_and_a_stale_button_is_rej
     (claim,) = claims(homelab, machine)
     expect(menu).to_contain_text(claim["metadata"]["name"])
     expect(menu.get_by_role("button", name="1 h")).to_be_focused()
-    expect(menu).not_to_contain_text("Release…")
+    expect(menu).not_to_contain_text("Power off (release)…")
     page.keyboard.press("Enter")
     expect(page.locator("#notice")).to_contain_text("has changed since it was shown")
-    expect(menu).to_contain_text("Release…")
+    expect(menu).to_contain_text("Power off (release)…")
     expect(menu.locator("summary")).to_be_focused()
     assert claims(homelab, machine) == [claim]
     assert_usable(page)

@@ -110,7 +110,7 @@ def _offers(user: User, subject: Subject) -> Iterator[tuple[Control[Any, Any], O
 def _section(subject: Subject, control: Control[Any, Any], offer: Offer, back: str) -> Section:
     target, implied = subject.target, implied_fields(subject, offer)
     entries = []
-    for choice in control.choices:
+    for choice in offer.choices or control.choices:
         fields = None if offer.removes else choice.fields  # An action that removes pods always asks first.
         query = {"back": back} if fields is None else {**fields, **implied, "back": back}
         url = action_url(control, target.namespace, target.name, query)

@@ -143,7 +143,10 @@ class ActionRunner:
         return subject
 
     def _authorize(self, call: ActionCall, cached: Subject) -> Subject:
-        """Return the current subject. Only a user who may act on the cached one causes requests to read it."""
+        """Check the user's permission, read the subject from the API server, and check again. Return that subject.
+
+        The first check uses the cached subject, so that a user without permission cannot cause these reads.
+        """
         user, control = call.user, call.control
         if control.is_permitted(user, cached):
             subject = cached.read_again(self._source.client)

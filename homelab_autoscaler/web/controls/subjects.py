@@ -61,7 +61,7 @@ class ScheduleSubject:
 
     def read_again(self, client: Client) -> Self:
         """Return the subject as the API server has it now."""
-        # The operator may list schedules, but not get them.
+        # The operator's RBAC role has the verb `list` for ScheduledMachines, but not `get`.
         selector = f"metadata.name={self.target.name}"
         schedule = next(iter(client.list(ScheduledMachine, self.target.namespace, field_selector=selector).items), None)
         if schedule is None:

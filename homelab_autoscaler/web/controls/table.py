@@ -59,6 +59,7 @@ class Offer(NamedTuple):
         removes: Lists the pods that the action removes. None if it removes none.
         force: The machine's schedule is closed, so the request must set `force`.
         is_primary: The menu is highlighted and has this label.
+        choices: Replaces the action's entries in the menu. Empty keeps them.
     """
 
     label: str
@@ -66,6 +67,7 @@ class Offer(NamedTuple):
     removes: Callable[[Actor], AffectedPods] | None = None
     force: bool = False
     is_primary: bool = False
+    choices: tuple[MenuChoice, ...] = ()
 
 
 class NotOffered(NamedTuple):
@@ -109,8 +111,8 @@ class Control(Generic[S, B]):
 
 _DRAINED: Final = "The machine is drained, which respects PodDisruptionBudgets, and then powered off."
 _RECLAIMED: Final = (
-    "The machine leaves the cluster immediately and is not powered on or off until it is returned. Its pods are "
-    "deleted with a grace period of one second, ignoring PodDisruptionBudgets."
+    "The machine leaves the cluster immediately and the operator does not power it on or off until it is returned. "
+    "Its pods are deleted with a grace period of one second, ignoring PodDisruptionBudgets."
 )
 _ENDS_WITH_WINDOW: Final = " The claim ends earlier if the window of the machine's schedule closes."
 _RETURNED: Final = "The machine can be used by the cluster again."
@@ -164,9 +166,10 @@ def _offer_release(machine: MachineSubject) -> Offer | NotOffered:
     if claim is not None:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
         effect += " A pending pod, Cluster Autoscaler or a schedule may claim it again."
-        return Offer("Release", effect, lambda actor: pods_to_evict(actor, slot))
+        return Offer("Power off (release)", effect, lambda actor: pods_to_evict(actor, slot))
     if ShedRecord.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
-        return Offer("Release", "The operator does not claim the machine again after its power cut or failed boot.")
+        effect = "A power cut or a failed boot ended the machine's claim, and the operator plans to boot it again."
+        return Offer("Keep off (release)", f"{effect} This cancels that boot.")
     return NotOffered("has no claim to release")
 
 
@@ -231,7 +234,12 @@ def _offer_extend(schedule: ScheduleSubject) -> Offer | NotOffered:
     if obstacle := _override_obstacle(schedule):
         return obstacle
     if not state.in_window:
-        return Offer("Open the schedule", "A window opens now.")
+        # Durations in the menu would look the same as those of "Power on". The form explains the difference.
+        effect = (
+            'An extra window opens now, and the schedule applies as in its normal hours. Unlike "Power on", this does '
+            "not claim the machine in your name."
+        )
+        return Offer("Open the schedule", effect, choices=(MenuChoice(),))
     if state.change is None and not schedule.target.spec.schedule.is_reference:
         return NotOffered("has a window that never closes")
     return Offer("Extend the schedule", "The open window closes later.")
@@ -273,7 +281,6 @@ def _offer_unfreeze(pool: PoolSubject) -> Offer | NotOffered:
     return Offer("Unfreeze", "Pending power operations resume.") if pool.is_frozen else NotOffered("is not frozen")
 
 
-_HOURS: Final = (MenuChoice("1 h", {"for": "1h"}), MenuChoice("4 h", {"for": "4h"}))
 _IMMEDIATELY: Final = (MenuChoice(fields={}),)
 
 CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
@@ -284,7 +291,12 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         ClaimBody,
         _offer_claim,
         _claim,
-        (*_HOURS, MenuChoice("Until a time"), MenuChoice("Until released", {})),
+        (
+            MenuChoice("1 h", {"for": "1h"}),
+            MenuChoice("4 h", {"for": "4h"}),
+            MenuChoice("Until a time"),
+            MenuChoice("Until released", {}),
+        ),
         subcommand="claim",
     ),
     Control(
@@ -299,8 +311,8 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
         Action.RECLAIM,
         MachineSubject,
-        "Take a machine out of the cluster immediately, and leave it powered on.",
-        ReclaimBody,
+        "Take a machine out of the cluster immediately, without powering it on or off.",
+        ReclaimRequest,
         _offer_reclaim,
         lambda actor, _, machine, body: reclaims.reclaim(actor, machine.target, body.reason),
         subcommand="reclaim",
@@ -324,7 +336,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         lambda actor, _, schedule, body: schedules.extend(
             actor, schedule.target, schedules.parse_extension("for", body.duration)
         ),
-        _HOURS,
+        (MenuChoice("+1 h", {"for": "1h"}), MenuChoice("+4 h", {"for": "4h"})),
     ),
     Control(
         Action.SKIP,
