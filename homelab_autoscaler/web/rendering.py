@@ -34,6 +34,8 @@ _TIMELINE_WIDTH: Final = 1440
 """In SVG units. In a timeline that shows a day, one unit is one minute."""
 _MIN_SPAN_WIDTH: Final = 6
 """In SVG units. Keeps a one-minute boot visible."""
+_CURRENT_WIDTH: Final = 30
+"""In SVG units. The current status continues this far past now, because a widened span may cover its start."""
 _RECENT_PERIOD: Final = timedelta(minutes=10)
 """The period of the enlarged timeline, which zooms in on the most recent statuses."""
 _DRAWN_ON_TOP: Final = (
@@ -72,7 +74,7 @@ def _environment() -> Environment:
         NO_NODE=KnownPower.NO_NODE,
         STATUSES=tuple(DisplayStatus),
         RECENT_PERIOD=_RECENT_PERIOD,
-        TIMELINE_WIDTH=_TIMELINE_WIDTH,
+        TIMELINE_WIDTH=_TIMELINE_WIDTH + _CURRENT_WIDTH,
         home=DASHBOARD,
         sign_out_url=SIGN_OUT,
         machine_url=machine_url,
@@ -122,9 +124,7 @@ def _extent(span: Span, now: datetime, period: timedelta) -> _Extent:
         distance_from_now = int(_TIMELINE_WIDTH * ((now - at) / period))
         return _TIMELINE_WIDTH - max(0, distance_from_now)
 
-    # The end of the timeline is reserved for the current status.
-    reserved = _MIN_SPAN_WIDTH if span.end else 0
-    left = min(max(0, position(span.start)), _TIMELINE_WIDTH - reserved - _MIN_SPAN_WIDTH)
+    left = min(max(0, position(span.start)), _TIMELINE_WIDTH - _MIN_SPAN_WIDTH)
     right = position(span.end or now)
     return _Extent(left, max(_MIN_SPAN_WIDTH, right - left))
 
@@ -132,14 +132,14 @@ def _extent(span: Span, now: datetime, period: timedelta) -> _Extent:
 def timeline_paths(spans: Iterable[Span], now: datetime, period: timedelta = DAY) -> list[tuple[str, str]]:
     """Return (status, SVG path) pairs in drawing order. Each span is a rectangle of height 1.
 
-    There is one pair per status. A last pair draws the current status over the end of the timeline.
+    There is one pair per status. A last pair adds the current status at the right edge.
     """
     path_by_status: dict[str, str] = dict.fromkeys(_DRAWING_ORDER, "")
     current: list[tuple[str, str]] = []
     for span in spans:
         path_by_status[span.status] += _extent(span, now, period).path
         if span.end is None:
-            current = [(span.status, _Extent(_TIMELINE_WIDTH - _MIN_SPAN_WIDTH, _MIN_SPAN_WIDTH).path)]
+            current = [(span.status, _Extent(_TIMELINE_WIDTH, _CURRENT_WIDTH).path)]
     return [(status, path) for status, path in path_by_status.items() if path] + current
 
 

@@ -34,13 +34,13 @@ def test_each_status_is_one_path_and_short_spans_have_a_minimum_width():
     assert timeline_paths(spans, NOW) == [
         ("Off", "M720 0h360v1H720zM1080 0h360v1H1080z"),
         ("Booting", "M1080 0h6v1H1080z"),
-        ("Off", "M1434 0h6v1H1434z"),
+        ("Off", "M1440 0h30v1H1440z"),
     ]
 
 
 def test_timeline_ends_in_the_current_status_and_still_shows_a_recent_boot():
     spans = status_timeline(slot((0.02, "Booting"), (0.01, "Ready")), NOW)
-    assert timeline_paths(spans, NOW)[-2:] == [("Booting", "M1428 0h12v1H1428z"), ("Ready", "M1434 0h6v1H1434z")]
+    assert timeline_paths(spans, NOW)[-2:] == [("Booting", "M1434 0h6v1H1434z"), ("Ready", "M1440 0h30v1H1440z")]
 
 
 def test_boot_history_includes_failed_boots_but_not_cordons():

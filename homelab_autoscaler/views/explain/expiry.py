@@ -33,6 +33,8 @@ class _StateWithSchedules(OperatorState):
 def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: datetime, settings: Settings) -> str:
     """Return what happens to the machine when its owning claim expires, if nothing changes until then."""
     expired = _after_expiry(snapshot, claim, max(snapshot.now, expires_at))
+    if expired.freeze is not None and not claim.committed and not snapshot.is_kubelet_running:
+        return "The claim expires without booting the machine, because the pool is still frozen."
     inputs = GuardInput(Operation.SHUTDOWN_NODE, expired, settings, _StateWithSchedules(), claim.uid)
     # No shutdown is due while the machine is still starting, but one will be due by the time of the expiry.
     blocked = next((blocked for blocked in all_blockers(inputs) if blocked.reason != NOT_REQUESTED), None)
