@@ -55,6 +55,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
             ["Off", "Ready", "ScalingDown", "PoweringOff", "Booting", "Ready"]
         )
         expect(row(page, "rack-3")).to_contain_text(re.compile(r"rack-3-19d6f3b4\s+must boot by [\d :-]+ UTC"))
+        expect(row(page, "rack-3")).to_contain_text("power: starting")
         expect(row(page, "desk-1")).to_contain_text("schedule opens")
         expected = {
             "problems": "3 boots in a row",
