@@ -312,7 +312,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         Action.RECLAIM,
         MachineSubject,
         "Take a machine out of the cluster immediately, without powering it on or off.",
-        ReclaimRequest,
+        ReclaimBody,
         _offer_reclaim,
         lambda actor, _, machine, body: reclaims.reclaim(actor, machine.target, body.reason),
         subcommand="reclaim",
