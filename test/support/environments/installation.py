@@ -47,10 +47,11 @@ class Installation:
         host_access: bool = False,
         ups_server: str = "",
         mqtt_broker: str = "",
+        web_ui: bool = False,
         force: bool = False,
     ) -> None:
         """Install or upgrade, and wait for a leader. Without `force`, an unchanged release is not applied again."""
-        release = Release(image or self._env.image, host_access, ups_server, mqtt_broker)
+        release = Release(image or self._env.image, host_access, ups_server, mqtt_broker, web_ui)
         if force or self._history[-1:] != [release]:
             self.past_logs |= self._cluster.logs(OPERATOR_NAMESPACE)
             self._history.append(release)

@@ -38,6 +38,8 @@ class Release:
     """The address of a NUT server that the operator may contact."""
     mqtt_broker: str = ""
     """The URL of the broker for the Home Assistant bridge."""
+    web_ui: bool = False
+    """Whether to expose the web UI with a sign-in."""
 
 
 def kustomize_patch(kind: str, name: str, *values: tuple[str, object]) -> dict:
@@ -67,6 +69,7 @@ class Helm:
             "agent": {"enabled": release.host_access},
             "wakeOnLan": {"enabled": release.host_access},
             "ups": {"servers": [{"address": release.ups_server}] if release.ups_server else []},
+            "webUI": {"enabled": release.web_ui},
             "homeAssistant": {"broker": release.mqtt_broker},
             "clusterAutoscaler": {
                 "enabled": True,
@@ -140,6 +143,8 @@ class Kustomize:
             components.append(config / "components/wake-on-lan")
         if release.mqtt_broker:
             components.append(config / "components/home-assistant")
+        if release.web_ui:
+            components.append(config / "components/web-ui")
         if self._env.component:
             components.append(self._env.component)
         image = (f"{CONTAINER}/image", release.image)

@@ -53,14 +53,24 @@ _TIMEOUTS = {
 }
 
 
-def kubectl(*arguments: str, kubeconfig: str = "", stdin: str | None = None, check: bool = True):
-    """Run kubectl from the virtual environment, or from PATH if it is not there."""
+def kubectl_path() -> str:
+    """Return the kubectl of the virtual environment, or that of PATH if it has none."""
     venv_kubectl = Path(sys.executable).with_name("kubectl")
     executable = str(venv_kubectl) if venv_kubectl.exists() else shutil.which("kubectl")
     assert executable, "these tests need kubectl: it comes with the locked development dependencies"
+    return executable
+
+
+def kubectl(*arguments: str, kubeconfig: str = "", stdin: str | None = None, check: bool = True):
     environment = {**os.environ, "KUBECONFIG": kubeconfig}
     result = subprocess.run(
-        [executable, *arguments], input=stdin, capture_output=True, text=True, env=environment, timeout=90, check=False
+        [kubectl_path(), *arguments],
+        input=stdin,
+        capture_output=True,
+        text=True,
+        env=environment,
+        timeout=90,
+        check=False,
     )
     assert not check or result.returncode == 0, f"kubectl {' '.join(arguments)}: {result.stdout}{result.stderr}"
     return result
