@@ -85,7 +85,7 @@ def _operations() -> Iterator[_Operation]:
         errors = (*_READ_ERRORS, HTTPStatus.NOT_FOUND) if "{name}" in read.path else _READ_ERRORS
         yield _Operation("get", read.path, read.name, read.summary, read.response, errors)
     for control in CONTROLS:
-        name = f"{control.action}{control.subject.noun.title()}"
+        name = f"{control.action}{control.target.noun.title()}"
         summary = f"Preview the action `{control.action}` without changing anything."
         errors = (*_READ_ERRORS, HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT)
         yield _Operation("get", control.path, f"{name}Preview", summary, ActionPreview, errors)

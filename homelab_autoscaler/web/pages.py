@@ -23,7 +23,7 @@ from homelab_autoscaler.views.pool import PoolReporter
 from homelab_autoscaler.views.ups import ups_report
 from homelab_autoscaler.web.auth import current_user
 from homelab_autoscaler.web.controls.menus import Menu, build_menu, overview_menus
-from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject
+from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget
 from homelab_autoscaler.web.layout import Page
 from homelab_autoscaler.web.rendering import render
 from homelab_autoscaler.web.streams import MAX_STREAMS, EventStreams, encode_event
@@ -194,15 +194,15 @@ class OverviewPage:
             "pool",
             report.schedules
             and [
-                (schedule, menus.get((ScheduleSubject, schedule.namespace, schedule.name)))
+                (schedule, menus.get((ScheduleTarget, schedule.namespace, schedule.name)))
                 for schedule in report.schedules
             ],
         )
         for group in report.groups:
-            menu = menus.get((PoolSubject, group.namespace, group.name))
+            menu = menus.get((PoolTarget, group.namespace, group.name))
             yield f"group/{group.namespace}/{group.name}", "pool", (group, menu)
         for machine in report.machines:
-            menu = menus.get((MachineSubject, machine.namespace, machine.name))
+            menu = menus.get((MachineTarget, machine.namespace, machine.name))
             yield f"row/{machine.namespace}/{machine.name}", "pool", _Row(machine, menu)
 
     def _change_event(self, fragments: dict[str, Markup] | None) -> bytes:
@@ -305,7 +305,7 @@ class MachinePages:
             return Page(name, render("machine", "missing", namespace, name).encode(), HTTPStatus.NOT_FOUND)
         events = _ShownEvents(source.events.of_slot(namespace, name), source.events.since) if source.events else None
         data_status = source.data_status()
-        menu = build_menu(user, MachineSubject.of(machine, self._schedule_cache), back=name)
+        menu = build_menu(user, MachineTarget.of(machine, self._schedule_cache), back=name)
         version = (machine.version, ups_report(machine.group), events, data_status, menu)
         with self._lock:
             cached = self._rendered.get((user.key, machine.key))

@@ -21,7 +21,7 @@ from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.web.controls.bodies import ClaimBody
-from homelab_autoscaler.web.controls.subjects import ScheduleSubject
+from homelab_autoscaler.web.controls.targets import ScheduleTarget
 from homelab_autoscaler.web.endpoints import openapi
 
 pytestmark = pytest.mark.any_control_plane
@@ -264,7 +264,9 @@ def test_manual_power_on_outside_the_window_is_kept_on_with_force(homelab, alice
     homelab.put("NodeClaim", f"{machine}-button", labels={names.LABEL_NODE: machine}, spec=spec)
     key = f"machine/homelab/{machine}"
     wait_for_menu(homelab, alice, key, "Skip the next window…")
-    assert "created for" in alice.submit(wait_for_menu(homelab, alice, key, "Release…")["Until released"]).text
+    assert (
+        "created for" in alice.submit(wait_for_menu(homelab, alice, key, "Power off (release)…")["Until released"]).text
+    )
 
 
 def test_form_says_that_a_claim_ends_with_the_open_window(homelab, alice, machine):
@@ -350,7 +352,7 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
         metadata = {"name": "desk", "annotations": {ANNOTATION_RECLAIM_DISABLED: request_id}}
         spec = {"schedule": {**ALWAYS_CLOSED, "enabled": False}}
         schedule, now = ScheduledMachine.model_validate({"metadata": metadata, "spec": spec}), datetime.now(UTC)
-        return ScheduleSubject(schedule, evaluate_schedule(schedule, now), None, now).revision
+        return ScheduleTarget(schedule, evaluate_schedule(schedule, now), None, now).revision
 
     assert revision("first") == revision("first") != revision("second")
 

@@ -90,6 +90,6 @@ def test_viewer_sees_commands_instead_of_buttons_and_cannot_act(homelab, port, a
     assert "homelab-autoscaler unclaim rack-1" in viewer.get("/dashboard/machines/homelab/rack-1").text
     objects = {"machines": "rack-2", "pools": "rack", "schedules": "builds"}
     for control in CONTROLS:
-        path = control.path.format(namespace="homelab", name=objects[control.subject.collection])
+        path = control.path.format(namespace="homelab", name=objects[control.target.collection])
         responses = (viewer.act(path[1:]), viewer.preview(path[1:]), viewer.submit(f"/dashboard{path}"))
         assert [response.status for response in responses] == [403] * 3, path

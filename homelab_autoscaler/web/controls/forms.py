@@ -67,16 +67,16 @@ def _back_url(call: ActionCall, request: web.Request) -> str:
 
 def _form_page(runner: ActionRunner, call: ActionCall, request: web.Request, sent: dict[str, str], error: str) -> Page:
     preview = runner.preview(call)
-    subject, control = preview.subject, call.control
-    zone = sent["timeZone"] if sent.get("timeZone") in zone_names() else subject.zone
-    query = implied_fields(subject, preview.offer) | {"back": request.query.get("back", "")}
+    target, control = preview.target, call.control
+    zone = sent["timeZone"] if sent.get("timeZone") in zone_names() else target.zone
+    query = implied_fields(target, preview.offer) | {"back": request.query.get("back", "")}
     form = {
         "url": action_url(control, call.namespace, call.name, query),
         "cancel_url": _back_url(call, request),
         "fields": control.body.field_names(),
         "sent": sent,
         "zone": zone,
-        "suggested_end": (subject.at + _SUGGESTED_DURATION).astimezone(zone_or_utc(zone)),
+        "suggested_end": (target.at + _SUGGESTED_DURATION).astimezone(zone_or_utc(zone)),
         "max_reason_length": MAX_REASON_LENGTH,
         "error": error,
     }

@@ -38,8 +38,8 @@ class ActionPreview(JsonView):
 
 async def preview_action(runner: ActionRunner, call: ActionCall, _: web.Request) -> ActionPreview:
     """Return what the action would do. Raises RequestError."""
-    subject, offer, pods = await asyncio.to_thread(runner.preview, call)
-    return ActionPreview(effect=offer.effect, pods=pods, revision=subject.revision)
+    target, offer, pods = await asyncio.to_thread(runner.preview, call)
+    return ActionPreview(effect=offer.effect, pods=pods, revision=target.revision)
 
 
 async def post_action(runner: ActionRunner, call: ActionCall, request: web.Request) -> ActionResult:

@@ -7,8 +7,8 @@ from urllib.parse import quote, urlencode
 
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.views.machine import group_by_slot
-from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject, Subject
 from homelab_autoscaler.web.controls.table import CONTROLS, Control, Offer
+from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
 from homelab_autoscaler.web.urls import DASHBOARD
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class Section(NamedTuple):
 
 
 class Menu(NamedTuple):
-    """A menu. `name` is that of its subject. `is_primary` highlights a machine that can be powered on."""
+    """A menu. `name` is that of its target. `is_primary` highlights a machine that can be powered on."""
 
     label: str
     name: str
@@ -50,39 +50,39 @@ class Menu(NamedTuple):
         return [suggestion for suggestion in suggestions if suggestion.subcommand not in covered]
 
 
-def build_menu(user: User, subject: Subject, back: str = "") -> Menu | None:
-    """Return the subject's menu, or None if it would be empty. A machine's menu includes its schedule's actions.
+def build_menu(user: User, target: Target, back: str = "") -> Menu | None:
+    """Return the target's menu, or None if it would be empty. A machine's menu includes its schedule's actions.
 
     Args:
         user: The user who sees the menu.
-        subject: What the actions apply to.
+        target: What the actions apply to.
         back: The machine whose page to return to after an action. Empty returns to the overview.
     """
-    subjects: list[Subject] = [subject]
-    if isinstance(subject, MachineSubject) and subject.schedule:
-        subjects.append(subject.schedule)
-    offers = [(one, control, offer) for one in subjects for control, offer in _offers(user, one)]
+    targets: list[Target] = [target]
+    if isinstance(target, MachineTarget) and target.schedule:
+        targets.append(target.schedule)
+    offers = [(one, control, offer) for one in targets for control, offer in _offers(user, one)]
     if not offers:
         return None
     sections = tuple(_section(one, control, offer, back) for one, control, offer in offers)
     primary = next((offer for _, _, offer in offers if offer.is_primary), None)
-    return Menu(primary.label if primary else "Actions", subject.target.name, primary is not None, sections)
+    return Menu(primary.label if primary else "Actions", target.obj.name, primary is not None, sections)
 
 
 def overview_menus(
     user: User, snapshot: PoolSnapshot, states: ScheduleStateCache
 ) -> dict[tuple[type, str, str], Menu | None]:
-    """Return the menus of the overview by (subject type, namespace, name)."""
+    """Return the menus of the overview by (target type, namespace, name)."""
     if not user.name:
         return {}
     at = snapshot.at
-    subjects: list[Subject] = [PoolSubject(group, at) for group in snapshot.groups]
-    subjects += [MachineSubject.of(objects, states) for objects in group_by_slot(snapshot)]
+    targets: list[Target] = [PoolTarget(group, at) for group in snapshot.groups]
+    targets += [MachineTarget.of(objects, states) for objects in group_by_slot(snapshot)]
     # The actions of the other schedules are in the menus of their machines.
-    subjects += [
-        ScheduleSubject(one, states.get(one, at), None, at) for one in snapshot.schedules if not one.spec.slot_ref
+    targets += [
+        ScheduleTarget(one, states.get(one, at), None, at) for one in snapshot.schedules if not one.spec.slot_ref
     ]
-    return {(type(one), one.target.namespace, one.target.name): build_menu(user, one) for one in subjects}
+    return {(type(one), one.obj.namespace, one.obj.name): build_menu(user, one) for one in targets}
 
 
 def action_url(control: Control[Any, Any], namespace: str, name: str, query: dict[str, str]) -> str:
@@ -92,28 +92,28 @@ def action_url(control: Control[Any, Any], namespace: str, name: str, query: dic
     return f"{DASHBOARD}{path}?{parameters}".rstrip("?")
 
 
-def implied_fields(subject: Subject, offer: Offer) -> dict[str, str]:
+def implied_fields(target: Target, offer: Offer) -> dict[str, str]:
     """Return the request fields that follow from the state that the user saw."""
-    return {"revision": subject.revision, "force": "true" if offer.force else ""}
+    return {"revision": target.revision, "force": "true" if offer.force else ""}
 
 
-def _offers(user: User, subject: Subject) -> Iterator[tuple[Control[Any, Any], Offer]]:
+def _offers(user: User, target: Target) -> Iterator[tuple[Control[Any, Any], Offer]]:
     for control in CONTROLS:
-        if isinstance(subject, control.subject):
-            offer = control.offer(subject)
-            if not isinstance(offer, Offer) or not control.is_permitted(user, subject):
+        if isinstance(target, control.target):
+            offer = control.offer(target)
+            if not isinstance(offer, Offer) or not control.is_permitted(user, target):
                 continue
-            if not offer.force or user.may(Action.FORCE_CLAIM, subject.target):
+            if not offer.force or user.may(Action.FORCE_CLAIM, target.obj):
                 yield control, offer
 
 
-def _section(subject: Subject, control: Control[Any, Any], offer: Offer, back: str) -> Section:
-    target, implied = subject.target, implied_fields(subject, offer)
+def _section(target: Target, control: Control[Any, Any], offer: Offer, back: str) -> Section:
+    obj, implied = target.obj, implied_fields(target, offer)
     entries = []
     for choice in offer.choices or control.choices:
         fields = None if offer.removes else choice.fields  # An action that removes pods always asks first.
         query = {"back": back} if fields is None else {**fields, **implied, "back": back}
-        url = action_url(control, target.namespace, target.name, query)
+        url = action_url(control, obj.namespace, obj.name, query)
         entries.append(Entry(choice.label or offer.label, url, is_immediate=fields is not None))
     title = f"{offer.label}, despite its schedule" if offer.force else offer.label
     return Section(title if len(entries) > 1 else "", tuple(entries), control.subcommand)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.web.auth import User
-    from homelab_autoscaler.web.controls.subjects import Subject
+    from homelab_autoscaler.web.controls.targets import Target
     from homelab_autoscaler.web.source import DataSource
 
 _log = structlog.get_logger("homelab_autoscaler.web")
@@ -72,7 +72,7 @@ class PodPreview(JsonView):
 class Preview(NamedTuple):
     """What an action would do now. `pods` is None if the action removes no pods."""
 
-    subject: Subject
+    target: Target
     offer: Offer
     pods: PodPreview | None
 
@@ -95,63 +95,63 @@ class ActionRunner:
         """Return what the action would do, or raise RequestError."""
         try:
             with time_limit(self._source.clock, _TIME_LIMIT):
-                subject = self._authorize(call, self._find(call))
-                offer = _require_offer(call, subject)
-                return Preview(subject, offer, self._preview_pods(call.user, offer))
+                target = self._authorize(call, self._find(call))
+                offer = _require_offer(call, target)
+                return Preview(target, offer, self._preview_pods(call.user, offer))
         except _FAILURES as error:
             raise _as_request_error(error) from error
 
     def perform(self, call: ActionCall, values: object) -> Outcome:
         """Perform the action with the decoded request body, and record the result. Raises RequestError."""
-        subject: Subject | None = None
+        target: Target | None = None
         try:
-            subject = self._find(call)
+            target = self._find(call)
             lock, results = self._locks[hash((call.namespace, call.name)) % _LOCKS]
             with lock, time_limit(self._source.clock, _TIME_LIMIT):
-                return self._run_once(call, subject, values, results)
+                return self._run_once(call, target, values, results)
         except _FAILURES as error:
             rejection = _as_request_error(error)
-            self._record(call, subject, str(rejection), is_rejected=True)
+            self._record(call, target, str(rejection), is_rejected=True)
             raise rejection from error
 
-    def _run_once(self, call: ActionCall, cached: Subject, values: object, results: LruTable[_Result]) -> Outcome:
+    def _run_once(self, call: ActionCall, cached: Target, values: object, results: LruTable[_Result]) -> Outcome:
         user, control, clock = call.user, call.control, self._source.clock
-        subject = self._authorize(call, cached)
+        target = self._authorize(call, cached)
         body = control.body.parse(values)
-        key = (user.key, control.path, subject.target.uid, body)
-        if body.revision not in {None, subject.revision}:
+        key = (user.key, control.path, target.obj.uid, body)
+        if body.revision not in {None, target.revision}:
             earlier = results.get(key)
             if earlier is not None and clock.monotonic() - earlier.at < _REPEAT_SECONDS:
                 return earlier.outcome
             raise ActionError(
-                f"nothing was changed, because {subject.noun} {call.name} has changed since it was shown to you. "
+                f"nothing was changed, because {target.noun} {call.name} has changed since it was shown to you. "
                 "Check its current state, and try again."
             )
-        _require_offer(call, subject)
-        with user.actor(call.message_zone or body.zone or zone_or_utc(subject.zone)) as actor:
-            outcome = control.run(actor, user, subject, body)
+        _require_offer(call, target)
+        with user.actor(call.message_zone or body.zone or zone_or_utc(target.zone)) as actor:
+            outcome = control.run(actor, user, target, body)
         results.put(key, _Result(outcome, clock.monotonic()))
-        self._record(call, subject, "; ".join(outcome.messages), is_rejected=False)
-        self._wait_for_cache(call, subject.revision)
+        self._record(call, target, "; ".join(outcome.messages), is_rejected=False)
+        self._wait_for_cache(call, target.revision)
         return outcome
 
-    def _find(self, call: ActionCall) -> Subject:
+    def _find(self, call: ActionCall) -> Target:
         snapshot = visible_namespace(self._source, call.user, call.namespace)
-        subject: Subject | None = call.control.subject.find(snapshot, call.namespace, call.name, self._schedule_cache)
-        if subject is None:
-            raise not_found(call.control.subject.noun, call.namespace, call.name)
-        return subject
+        target: Target | None = call.control.target.find(snapshot, call.namespace, call.name, self._schedule_cache)
+        if target is None:
+            raise not_found(call.control.target.noun, call.namespace, call.name)
+        return target
 
-    def _authorize(self, call: ActionCall, cached: Subject) -> Subject:
-        """Check the user's permission, read the subject from the API server, and check again. Return that subject.
+    def _authorize(self, call: ActionCall, cached: Target) -> Target:
+        """Check the user's permission, read the target from the API server, and check again. Return that target.
 
-        The first check uses the cached subject, so that a user without permission cannot cause these reads.
+        The first check uses the cached target, so that a user without permission cannot cause these reads.
         """
         user, control = call.user, call.control
         if control.is_permitted(user, cached):
-            subject = cached.read_again(self._source.client)
-            if control.is_permitted(user, subject):
-                return subject
+            target = cached.read_again(self._source.client)
+            if control.is_permitted(user, target):
+                return target
         denial = (
             f'User "{user.name}" may not use the action "{control.action}" on {cached.noun} {call.name}. Ask an '
             "administrator for a role that allows it."
@@ -168,26 +168,26 @@ class ActionRunner:
         names = tuple(name for name in pods.names if user.may_list_pods(name.partition("/")[0]))
         return PodPreview(names, len(pods.names) - len(names), pods.incomplete)
 
-    def _record(self, call: ActionCall, subject: Subject | None, result: str, *, is_rejected: bool) -> None:
+    def _record(self, call: ActionCall, target: Target | None, result: str, *, is_rejected: bool) -> None:
         user, action, recorder = call.user.name, call.control.action, self._source.recorder
-        target = sanitize_message(abbreviate(f"{call.control.subject.collection}/{call.namespace}/{call.name}"))
+        path = sanitize_message(abbreviate(f"{call.control.target.collection}/{call.namespace}/{call.name}"))
         log = _log.warning if is_rejected else _log.info
         log(
             "rejected an action" if is_rejected else "performed an action",
             user=user,
             action=str(action),
-            target=target,
+            target=path,
             result=result,
         )
-        if recorder is None or subject is None or not user:
+        if recorder is None or target is None or not user:
             return
         message = f'Action "{action}" by {sanitize_message(user)} in the web UI: {result}'
         if is_rejected:
             recorder.event(
-                subject.target, "Warning", "ActionRejected", message, dedupe=(user,), dedupe_window=_REJECTION_SECONDS
+                target.obj, "Warning", "ActionRejected", message, dedupe=(user,), dedupe_window=_REJECTION_SECONDS
             )
         else:
-            recorder.event(subject.target, "Normal", "ActionPerformed", message)
+            recorder.event(target.obj, "Normal", "ActionPerformed", message)
 
     def _wait_for_cache(self, call: ActionCall, old_revision: str) -> None:
         """Wait briefly until the cache has the change, so that the next page shows it."""
@@ -195,16 +195,16 @@ class ActionRunner:
         deadline = source.clock.monotonic() + _CACHE_WAIT_SECONDS
         while source.clock.monotonic() < deadline:
             snapshot = snapshot_from_cache(source.cache, source.clock.now())
-            subject = call.control.subject.find(snapshot, call.namespace, call.name, self._schedule_cache)
-            if subject is None or subject.revision != old_revision:
+            target = call.control.target.find(snapshot, call.namespace, call.name, self._schedule_cache)
+            if target is None or target.revision != old_revision:
                 return
             source.clock.sleep(_CACHE_POLL_SECONDS)
 
 
-def _require_offer(call: ActionCall, subject: Subject) -> Offer:
-    offer = call.control.offer(subject)
+def _require_offer(call: ActionCall, target: Target) -> Offer:
+    offer = call.control.offer(target)
     if isinstance(offer, NotOffered):
-        raise ActionError(f"{subject.noun} {call.name} {offer.text}.")
+        raise ActionError(f"{target.noun} {call.name} {offer.text}.")
     return offer
 
 

@@ -26,7 +26,7 @@ from homelab_autoscaler.web.controls.bodies import (
     FreezeBody,
     ReclaimBody,
 )
-from homelab_autoscaler.web.controls.subjects import MachineSubject, PoolSubject, ScheduleSubject, Subject
+from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.actions.base import Actor, Outcome
     from homelab_autoscaler.web.auth import User
 
-S = TypeVar("S", bound=Subject)
+S = TypeVar("S", bound=Target)
 B = TypeVar("B", bound=ActionBody)
 
 
@@ -51,7 +51,7 @@ class MenuChoice(NamedTuple):
 
 
 class Offer(NamedTuple):
-    """How an action is presented in its subject's current state.
+    """How an action is presented in its target's current state.
 
     Attributes:
         label: A short imperative, such as "Power on".
@@ -71,14 +71,14 @@ class Offer(NamedTuple):
 
 
 class NotOffered(NamedTuple):
-    """Why an action is not possible in its subject's current state. The text follows the subject's name."""
+    """Why an action is not possible in its target's current state. The text follows the target's name."""
 
     text: str
 
 
 @dataclass(frozen=True)
 class Control(Generic[S, B]):
-    """One action on one type of subject.
+    """One action on one type of target.
 
     Attributes:
         summary: One sentence for the OpenAPI description.
@@ -88,7 +88,7 @@ class Control(Generic[S, B]):
     """
 
     action: Action
-    subject: type[S]
+    target: type[S]
     summary: str
     body: type[B]
     offer: Callable[[S], Offer | NotOffered]
@@ -99,14 +99,14 @@ class Control(Generic[S, B]):
     @property
     def path(self) -> str:
         """The route, below the prefix of the pages or of the API."""
-        return f"/{self.subject.collection}/{{namespace}}/{{name}}/{self.action}"
+        return f"/{self.target.collection}/{{namespace}}/{{name}}/{self.action}"
 
-    def is_permitted(self, user: User, subject: S) -> bool:
+    def is_permitted(self, user: User, target: S) -> bool:
         """Return whether RBAC allows the user this action."""
         # Changing the end of a claim is as powerful as releasing it.
-        if self.action is Action.CLAIM and isinstance(subject, MachineSubject) and subject.is_claimed_by_user:
-            return user.may(Action.CLAIM, subject.target) and user.may(Action.RELEASE, subject.target)
-        return user.may(self.action, subject.target)
+        if self.action is Action.CLAIM and isinstance(target, MachineTarget) and target.is_claimed_by_user:
+            return user.may(Action.CLAIM, target.obj) and user.may(Action.RELEASE, target.obj)
+        return user.may(self.action, target.obj)
 
 
 _DRAINED: Final = "The machine is drained, which respects PodDisruptionBudgets, and then powered off."
@@ -120,8 +120,8 @@ _NOT_RECLAIMED: Final = NotOffered("is not reclaimed")
 _ALREADY_RECLAIMED: Final = NotOffered("is already reclaimed")
 
 
-def _claim_obstacle(machine: MachineSubject) -> str:
-    objects, slot = machine.objects, machine.target
+def _claim_obstacle(machine: MachineTarget) -> str:
+    objects, slot = machine.objects, machine.obj
     holder = next((claim for claim in objects.claims if claim.active and not can_hand_over_to_user(claim)), None)
     cut = find_power_cut(objects.group)
     obstacles = (
@@ -138,7 +138,7 @@ def _claim_obstacle(machine: MachineSubject) -> str:
     return next((text for applies, text in obstacles if applies), "")
 
 
-def _offer_claim(machine: MachineSubject) -> Offer | NotOffered:
+def _offer_claim(machine: MachineTarget) -> Offer | NotOffered:
     claim, schedule = machine.claim, machine.schedule
     # "Until released" replaces the claim of a manual power-on, so that case needs the checks of a new claim.
     if claim and source_of(claim) is MANUAL and machine.objects.reclaim is None:
@@ -146,23 +146,23 @@ def _offer_claim(machine: MachineSubject) -> Offer | NotOffered:
         return Offer("Keep on", effect + (_ENDS_WITH_WINDOW if schedule and not ignores_schedule(claim) else ""))
     if obstacle := _claim_obstacle(machine):
         return NotOffered(obstacle)
-    is_off = machine.target.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
+    is_off = machine.obj.status.display_status in {None, DisplayStatus.OFF, DisplayStatus.UNKNOWN}
     is_closed = schedule is not None and not schedule.state.is_open
     effect = "The machine stays on until its claim ends. Then it is drained and powered off."
     effect += _ENDS_WITH_WINDOW if schedule and not is_closed else ""
     return Offer("Power on" if is_off else "Keep on", effect, force=is_closed, is_primary=is_off)
 
 
-def _claim(actor: Actor, _: User, machine: MachineSubject, body: ClaimBody) -> Outcome:
+def _claim(actor: Actor, _: User, machine: MachineTarget, body: ClaimBody) -> Outcome:
     expires_at = body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION)
     try:
-        return claims.claim(actor, machine.target, expires_at, force=body.force)
+        return claims.claim(actor, machine.obj, expires_at, force=body.force)
     except ClosedWindowError as error:
         raise ClosedWindowError(f"{error} Extend the schedule, or set `force` to true.") from None
 
 
-def _offer_release(machine: MachineSubject) -> Offer | NotOffered:
-    slot, claim = machine.target, machine.claim
+def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
+    slot, claim = machine.obj, machine.claim
     if claim is not None:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
         effect += " A pending pod, Cluster Autoscaler or a schedule may claim it again."
@@ -173,63 +173,63 @@ def _offer_release(machine: MachineSubject) -> Offer | NotOffered:
     return NotOffered("has no claim to release")
 
 
-def _offer_reclaim(machine: MachineSubject) -> Offer | NotOffered:
+def _offer_reclaim(machine: MachineTarget) -> Offer | NotOffered:
     if machine.objects.reclaim is not None:
         return _ALREADY_RECLAIMED
-    if machine.target.deleting:
+    if machine.obj.deleting:
         return NotOffered("is being deleted")
-    return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, machine.target))
+    return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, machine.obj))
 
 
-def _offer_return(machine: MachineSubject) -> Offer | NotOffered:
+def _offer_return(machine: MachineTarget) -> Offer | NotOffered:
     reclaim = machine.objects.reclaim
     return _NOT_RECLAIMED if reclaim is None or reclaim.deleting else Offer("Return", _RETURNED)
 
 
-def _return(actor: Actor, user: User, machine: MachineSubject, _: ActionBody) -> Outcome:
+def _return(actor: Actor, user: User, machine: MachineTarget, _: ActionBody) -> Outcome:
     forbidden = [schedule for schedule in machine.objects.schedules if not user.may(Action.FOLLOW, schedule)]
-    outcome = reclaims.return_machine(actor, machine.target, keep_disabled=bool(forbidden))
+    outcome = reclaims.return_machine(actor, machine.obj, keep_disabled=bool(forbidden))
     for schedule in forbidden:
         if ANNOTATION_RECLAIM_DISABLED in schedule.metadata.annotations:
             outcome.warn(f'schedule "{schedule.name}" stays disabled, because you may not change it')
     return outcome
 
 
-def _offer_capi_reclaim(schedule: ScheduleSubject) -> Offer | NotOffered:
-    target = schedule.target
-    if target.spec.slot_ref is not None:
-        return NotOffered(f"has a slot. Reclaim the machine {target.spec.slot_ref.name} instead")
-    if is_capi_reclaimed(target):
+def _offer_capi_reclaim(schedule: ScheduleTarget) -> Offer | NotOffered:
+    obj = schedule.obj
+    if obj.spec.slot_ref is not None:
+        return NotOffered(f"has a slot. Reclaim the machine {obj.spec.slot_ref.name} instead")
+    if is_capi_reclaimed(obj):
         return _ALREADY_RECLAIMED
-    if target.status.node_ref is None:
+    if obj.status.node_ref is None:
         return NotOffered("has no machine in the cluster")
-    if target.status.workload_cluster is not None:  # The web UI does not connect to other clusters for a user.
-        return NotOffered(f"is in a workload cluster. Run `homelab-autoscaler reclaim sm/{target.name}` instead")
-    return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, target))
+    if obj.status.workload_cluster is not None:  # The web UI does not connect to other clusters for a user.
+        return NotOffered(f"is in a workload cluster. Run `homelab-autoscaler reclaim sm/{obj.name}` instead")
+    return Offer("Reclaim", _RECLAIMED, lambda actor: pods_to_delete(actor, obj))
 
 
-def _offer_capi_return(schedule: ScheduleSubject) -> Offer | NotOffered:
-    if (slot := schedule.target.spec.slot_ref) is not None:
+def _offer_capi_return(schedule: ScheduleTarget) -> Offer | NotOffered:
+    if (slot := schedule.obj.spec.slot_ref) is not None:
         return NotOffered(f"has a slot. Return the machine {slot.name} instead")
-    return Offer("Return", _RETURNED) if is_capi_reclaimed(schedule.target) else _NOT_RECLAIMED
+    return Offer("Return", _RETURNED) if is_capi_reclaimed(schedule.obj) else _NOT_RECLAIMED
 
 
-def _scheduled_pods(schedule: ScheduleSubject) -> Callable[[Actor], AffectedPods]:
-    if schedule.target.status.workload_cluster is not None:
+def _scheduled_pods(schedule: ScheduleTarget) -> Callable[[Actor], AffectedPods]:
+    if schedule.obj.status.workload_cluster is not None:
         return lambda _: AffectedPods((), incomplete="the web UI does not list the pods of a workload cluster")
-    return lambda actor: pods_to_evict(actor, schedule.slot or schedule.target)
+    return lambda actor: pods_to_evict(actor, schedule.slot or schedule.obj)
 
 
-def _override_obstacle(schedule: ScheduleSubject) -> NotOffered | None:
+def _override_obstacle(schedule: ScheduleTarget) -> NotOffered | None:
     state = schedule.state
-    if not state.in_effect or schedule.target.deleting:
+    if not state.in_effect or schedule.obj.deleting:
         return NotOffered("is not in effect. Enable it, and turn off spec.killSwitch")
     if state.calendar is None:
         return NotOffered(f"cannot be evaluated: {state.blocking_error or 'its schedule provider has not answered'}")
     return None
 
 
-def _offer_extend(schedule: ScheduleSubject) -> Offer | NotOffered:
+def _offer_extend(schedule: ScheduleTarget) -> Offer | NotOffered:
     state = schedule.state
     if obstacle := _override_obstacle(schedule):
         return obstacle
@@ -240,22 +240,22 @@ def _offer_extend(schedule: ScheduleSubject) -> Offer | NotOffered:
             "not claim the machine in your name."
         )
         return Offer("Open the schedule", effect, choices=(MenuChoice(),))
-    if state.change is None and not schedule.target.spec.schedule.is_reference:
+    if state.change is None and not schedule.obj.spec.schedule.is_reference:
         return NotOffered("has a window that never closes")
     return Offer("Extend the schedule", "The open window closes later.")
 
 
-def _offer_skip(schedule: ScheduleSubject) -> Offer | NotOffered:
+def _offer_skip(schedule: ScheduleTarget) -> Offer | NotOffered:
     if obstacle := _override_obstacle(schedule):
         return obstacle
-    if schedule.state.change is None or schedule.target.spec.schedule.is_reference:
+    if schedule.state.change is None or schedule.obj.spec.schedule.is_reference:
         return NotOffered("has no window with a known end")
     if schedule.state.in_window:
         return Offer("Skip this window", f"The open window closes now. {_DRAINED}", _scheduled_pods(schedule))
     return Offer("Skip the next window", "The machine does not join the cluster in the next window.")
 
 
-def _offer_follow(schedule: ScheduleSubject) -> Offer | NotOffered:
+def _offer_follow(schedule: ScheduleTarget) -> Offer | NotOffered:
     state = schedule.state
     if state.override is None or state.calendar is None:
         return NotOffered("is neither extended nor skipped")
@@ -265,19 +265,19 @@ def _offer_follow(schedule: ScheduleSubject) -> Offer | NotOffered:
     return Offer(label, "The machine follows its schedule again.")
 
 
-def _offer_freeze(pool: PoolSubject) -> Offer:
+def _offer_freeze(pool: PoolTarget) -> Offer:
     effect = "No machine of the pool is drained or powered on or off until the freeze ends."
     return Offer("Change the freeze" if pool.is_frozen else "Freeze", effect)
 
 
-def _freeze(actor: Actor, _: User, pool: PoolSubject, body: FreezeBody) -> Outcome:
+def _freeze(actor: Actor, _: User, pool: PoolTarget, body: FreezeBody) -> Outcome:
     until = body.end(actor.clock.now(), MAX_FREEZE_DURATION)
     if until is None:
         raise InvalidInputError('until: a freeze needs an end. Set `until`, or set `for` to a duration such as "2h".')
-    return freezes.freeze(actor, pool.target, until, body.reason)
+    return freezes.freeze(actor, pool.obj, until, body.reason)
 
 
-def _offer_unfreeze(pool: PoolSubject) -> Offer | NotOffered:
+def _offer_unfreeze(pool: PoolTarget) -> Offer | NotOffered:
     return Offer("Unfreeze", "Pending power operations resume.") if pool.is_frozen else NotOffered("is not frozen")
 
 
@@ -286,7 +286,7 @@ _IMMEDIATELY: Final = (MenuChoice(fields={}),)
 CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
         Action.CLAIM,
-        MachineSubject,
+        MachineTarget,
         "Power a machine on, or change the end of a user's claim.",
         ClaimBody,
         _offer_claim,
@@ -301,25 +301,25 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     ),
     Control(
         Action.RELEASE,
-        MachineSubject,
+        MachineTarget,
         "Release a machine's claim, which drains the machine and powers it off.",
         ActionBody,
         _offer_release,
-        lambda actor, _, machine, __: claims.release(actor, machine.claim or machine.target),
+        lambda actor, _, machine, __: claims.release(actor, machine.claim or machine.obj),
         subcommand="unclaim",
     ),
     Control(
         Action.RECLAIM,
-        MachineSubject,
+        MachineTarget,
         "Take a machine out of the cluster immediately, without powering it on or off.",
         ReclaimBody,
         _offer_reclaim,
-        lambda actor, _, machine, body: reclaims.reclaim(actor, machine.target, body.reason),
+        lambda actor, _, machine, body: reclaims.reclaim(actor, machine.obj, body.reason),
         subcommand="reclaim",
     ),
     Control(
         Action.RETURN,
-        MachineSubject,
+        MachineTarget,
         "Return a reclaimed machine to its pool.",
         ActionBody,
         _offer_return,
@@ -329,61 +329,61 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     ),
     Control(
         Action.EXTEND,
-        ScheduleSubject,
+        ScheduleTarget,
         "Extend the open window of a schedule, or open one now.",
         ExtendBody,
         _offer_extend,
         lambda actor, _, schedule, body: schedules.extend(
-            actor, schedule.target, schedules.parse_extension("for", body.duration)
+            actor, schedule.obj, schedules.parse_extension("for", body.duration)
         ),
         (MenuChoice("+1 h", {"for": "1h"}), MenuChoice("+4 h", {"for": "4h"})),
     ),
     Control(
         Action.SKIP,
-        ScheduleSubject,
+        ScheduleTarget,
         "Close the open window of a schedule now, or skip the next one.",
         ActionBody,
         _offer_skip,
-        lambda actor, _, schedule, __: schedules.skip(actor, schedule.target),
+        lambda actor, _, schedule, __: schedules.skip(actor, schedule.obj),
     ),
     Control(
         Action.FOLLOW,
-        ScheduleSubject,
+        ScheduleTarget,
         "Undo an extension or a skip.",
         ActionBody,
         _offer_follow,
-        lambda actor, _, schedule, __: schedules.follow(actor, schedule.target),
+        lambda actor, _, schedule, __: schedules.follow(actor, schedule.obj),
         _IMMEDIATELY,
     ),
     Control(
         Action.RECLAIM,
-        ScheduleSubject,
+        ScheduleTarget,
         "Take a Cluster API machine out of the cluster immediately.",
         ReclaimBody,
         _offer_capi_reclaim,
-        lambda actor, _, schedule, body: reclaims.reclaim(actor, schedule.target, body.reason),
+        lambda actor, _, schedule, body: reclaims.reclaim(actor, schedule.obj, body.reason),
     ),
     Control(
         Action.RETURN,
-        ScheduleSubject,
+        ScheduleTarget,
         "Return a reclaimed Cluster API machine.",
         ActionBody,
         _offer_capi_return,
-        lambda actor, _, schedule, __: reclaims.return_machine(actor, schedule.target),
+        lambda actor, _, schedule, __: reclaims.return_machine(actor, schedule.obj),
         _IMMEDIATELY,
     ),
     Control(
         Action.UNFREEZE,
-        PoolSubject,
+        PoolTarget,
         "End the freeze of a pool.",
         ActionBody,
         _offer_unfreeze,
-        lambda actor, _, pool, __: freezes.unfreeze(actor, pool.target),
+        lambda actor, _, pool, __: freezes.unfreeze(actor, pool.obj),
         _IMMEDIATELY,
     ),
     Control(
         Action.FREEZE,
-        PoolSubject,
+        PoolTarget,
         "Freeze a pool, so that no machine is drained or powered on or off.",
         FreezeBody,
         _offer_freeze,

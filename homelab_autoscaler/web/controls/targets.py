@@ -1,4 +1,4 @@
-"""The subject of an action: a machine, a schedule or a pool, together with the state that its buttons depend on."""
+"""The target of an action: a machine, a schedule or a pool, together with the state that its buttons depend on."""
 
 from __future__ import annotations
 
@@ -38,13 +38,13 @@ def _pool_zone(group: Group | None) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class ScheduleSubject:
+class ScheduleTarget:
     """A ScheduledMachine. Without a slot, it also stands for its Cluster API machine."""
 
     collection: ClassVar[str] = "schedules"
     noun: ClassVar[str] = "schedule"
 
-    target: ScheduledMachine
+    obj: ScheduledMachine
     state: ScheduleState
     slot: Node | None
     at: datetime
@@ -60,18 +60,18 @@ class ScheduleSubject:
         return cls(schedule, states.get(schedule, snapshot.at), slot, snapshot.at)
 
     def read_again(self, client: Client) -> Self:
-        """Return the subject as the API server has it now."""
+        """Return the target as the API server has it now."""
         # The operator's RBAC role has the verb `list` for ScheduledMachines, but not `get`.
-        selector = f"metadata.name={self.target.name}"
-        schedule = next(iter(client.list(ScheduledMachine, self.target.namespace, field_selector=selector).items), None)
+        selector = f"metadata.name={self.obj.name}"
+        schedule = next(iter(client.list(ScheduledMachine, self.obj.namespace, field_selector=selector).items), None)
         if schedule is None:
-            raise not_found(self.noun, self.target.namespace, self.target.name)
-        return replace(self, target=schedule, state=evaluate_schedule(schedule, self.at))
+            raise not_found(self.noun, self.obj.namespace, self.obj.name)
+        return replace(self, obj=schedule, state=evaluate_schedule(schedule, self.at))
 
     @property
     def revision(self) -> str:
-        """Changes whenever an action on the subject would have a different effect."""
-        schedule, node = self.target, self.target.status.node_ref
+        """Changes whenever an action on the target would have a different effect."""
+        schedule, node = self.obj, self.obj.status.node_ref
         override = schedule.metadata.annotations.get(ANNOTATION_OVERRIDE)
         reclaim = (is_capi_reclaimed(schedule), schedule.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED))
         window = (self.state.in_window, self.state.change, self.is_open_only_by_override)
@@ -90,20 +90,20 @@ class ScheduleSubject:
 
 
 @dataclass(frozen=True, slots=True)
-class MachineSubject:
+class MachineTarget:
     """A slot and its machine."""
 
     collection: ClassVar[str] = "machines"
     noun: ClassVar[str] = "machine"
 
     objects: MachineObjects
-    schedule: ScheduleSubject | None
+    schedule: ScheduleTarget | None
 
     @classmethod
     def of(cls, objects: MachineObjects, states: ScheduleStateCache) -> Self:
-        """Return the subject for a slot's objects."""
+        """Return the target for a slot's objects."""
         schedule, at = effective_schedule(objects.schedules), objects.at
-        return cls(objects, ScheduleSubject(schedule, states.get(schedule, at), objects.slot, at) if schedule else None)
+        return cls(objects, ScheduleTarget(schedule, states.get(schedule, at), objects.slot, at) if schedule else None)
 
     @classmethod
     def find(cls, snapshot: PoolSnapshot, namespace: str, name: str, states: ScheduleStateCache) -> Self | None:
@@ -112,21 +112,21 @@ class MachineSubject:
         return cls.of(objects, states) if objects else None
 
     def read_again(self, client: Client) -> Self:
-        """Return the subject with its slot, claims and reclaim as the API server has them now."""
+        """Return the target with its slot, claims and reclaim as the API server has them now."""
         cached = self.objects
-        slot = client.get(Node, self.target.name, self.target.namespace)
+        slot = client.get(Node, self.obj.name, self.obj.namespace)
         claims = list_claims_for_slots(client, slot.namespace, {slot.name}) if cached.has_read(NodeClaim) else ()
         reclaim = find_reclaim(client, slot) if cached.has_read(NodeReclaim) else None
         return replace(self, objects=replace(cached, slot=slot, claims=claims, reclaim=reclaim))
 
     @property
-    def target(self) -> Node:
+    def obj(self) -> Node:
         """The slot."""
         return self.objects.slot
 
     @property
     def at(self) -> datetime:
-        """The time at which the subject was read."""
+        """The time at which the target was read."""
         return self.objects.at
 
     @property
@@ -142,10 +142,10 @@ class MachineSubject:
 
     @property
     def revision(self) -> str:
-        """Changes whenever an action on the subject would have a different effect."""
+        """Changes whenever an action on the target would have a different effect."""
         claim, reclaim = self.claim, self.objects.reclaim
         return _digest(
-            self.target.uid,
+            self.obj.uid,
             claim and (claim.uid, claim.spec.expires_at),
             reclaim and (reclaim.uid, reclaim.deleting),
         )
@@ -157,13 +157,13 @@ class MachineSubject:
 
 
 @dataclass(frozen=True, slots=True)
-class PoolSubject:
+class PoolTarget:
     """A Group."""
 
     collection: ClassVar[str] = "pools"
     noun: ClassVar[str] = "pool"
 
-    target: Group
+    obj: Group
     at: datetime
 
     @classmethod
@@ -173,24 +173,24 @@ class PoolSubject:
         return cls(group, snapshot.at) if group else None
 
     def read_again(self, client: Client) -> Self:
-        """Return the subject as the API server has it now."""
-        return replace(self, target=client.get(Group, self.target.name, self.target.namespace))
+        """Return the target as the API server has it now."""
+        return replace(self, obj=client.get(Group, self.obj.name, self.obj.namespace))
 
     @property
     def is_frozen(self) -> bool:
         """Whether a user has frozen the pool."""
-        freeze = FreezeAnnotation.read(self.target)
+        freeze = FreezeAnnotation.read(self.obj)
         return freeze is not None and freeze.is_active(self.at)
 
     @property
     def revision(self) -> str:
-        """Changes whenever an action on the subject would have a different effect."""
-        return _digest(self.target.uid, self.target.metadata.annotations.get(names.ANNOTATION_FREEZE))
+        """Changes whenever an action on the target would have a different effect."""
+        return _digest(self.obj.uid, self.obj.metadata.annotations.get(names.ANNOTATION_FREEZE))
 
     @property
     def zone(self) -> str:
         """The time zone to use if the user's is unknown."""
-        return _pool_zone(self.target)
+        return _pool_zone(self.obj)
 
 
-Subject: TypeAlias = MachineSubject | ScheduleSubject | PoolSubject
+Target: TypeAlias = MachineTarget | ScheduleTarget | PoolTarget
