@@ -248,7 +248,7 @@ def test_closed_schedule_needs_force_and_undoing_an_extension_asks_first(homelab
 def test_undo_button_that_did_not_ask_first_is_rejected_once_it_would_drain_the_machine(homelab, alice, machine):
     add_schedule(homelab, machine, is_open=True)
     key = f"machine/homelab/{machine}"
-    alice.submit(wait_for_menu(homelab, alice, key, "Skip this window…")["4 h"])
+    alice.submit(wait_for_menu(homelab, alice, key, "Skip this window…")["+4 h"])
     stale_url, extended = wait_for_menu(homelab, alice, key, "Undo the extension"), override(homelab, machine)
     # The regular window ends, and the extension does not.
     closed = {"spec": {"schedule": {"hoursOfDay": [str((datetime.now(UTC).hour + 12) % 24)]}}}
