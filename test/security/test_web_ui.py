@@ -213,10 +213,12 @@ def menu_entries(browser, machine):
 
 def press(browser, kind, url):
     """Press a button, or open and submit a form. Return the page that shows the result."""
+    fields = {}
     if kind == "href":
         form = browser.page(url).text
         url = unescape(re.search(r'fields" method="post" action="([^"]+)"', form)[1])
-    response = browser.post_form(url, csrf_token=browser.csrf_token())
+        fields = dict(re.findall(r'name="(for)" required value="([^"]*)"', form))
+    response = browser.post_form(url, csrf_token=browser.csrf_token(), **fields)
     return browser.page(response.headers["Location"]).text if response.status == 303 else response.text
 
 
