@@ -276,8 +276,9 @@ def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
     act(site, neighbour, api("pools", "neighbour", "freeze", "cellar"), {"for": "1h"})
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def chromium():
+    """A browser for one test. Playwright occupies this thread's event loop, which starting a cluster needs."""
     with launch_chromium() as browser:
         yield browser
 
