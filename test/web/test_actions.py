@@ -264,9 +264,8 @@ def test_manual_power_on_outside_the_window_is_kept_on_with_force(homelab, alice
     homelab.put("NodeClaim", f"{machine}-button", labels={names.LABEL_NODE: machine}, spec=spec)
     key = f"machine/homelab/{machine}"
     wait_for_menu(homelab, alice, key, "Skip the next window…")
-    assert (
-        "created for" in alice.submit(wait_for_menu(homelab, alice, key, "Power off (release)…")["Until released"]).text
-    )
+    menu = wait_for_menu(homelab, alice, key, "Power off (release)…")
+    assert f"{machine} is claimed" in alice.submit(menu["Until released"]).text
 
 
 def test_form_says_that_a_claim_ends_with_the_open_window(homelab, alice, machine):
