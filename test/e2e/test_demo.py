@@ -68,7 +68,7 @@ def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
     done = run("--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
-    assert re.search(r"\(read-only\): http://127.0.0.1:\d+/dashboard", done.stdout)
+    assert re.search(r"Read-only web UI .*: http://127.0.0.1:\d+/dashboard", done.stdout)
     assert "All machines are off again" in done.stdout
     scale_down = done.stdout.partition("Deleting the pods")[2].partition("All machines are off again")[0]
     assert "PoweringOff" in scale_down

@@ -122,7 +122,7 @@ def test_claim_command_leaves_unreadable_claim_unchanged_and_warns_about_unreada
     assert 'already has the active claim "m0"' in errors
     code, _, errors = run(plane, capsys, "claim", "m9")
     assert code == 0
-    assert "m9 is not powered on or off: spec.kubernetesNodeName" in errors
+    assert "does not power m9 on or off: spec.kubernetesNodeName" in errors
 
 
 def test_schedule_command_reports_unreadable_schedules(plane, capsys):
