@@ -77,7 +77,8 @@ def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     result = lab.cli("claim", "rack-3", "--timeout", "3s", check=False)
     assert result.returncode == 1
     (error,) = [line for line in result.stderr.splitlines() if line.startswith("Error: timed out")]
-    assert "new breaker" in error
+    assert "pool rack is frozen until" in error
+    assert "new breaker" in result.stderr
 
     lab.cli("unfreeze", "rack", "--wait")
     lab.cli("claim", "rack-3", "--wait")

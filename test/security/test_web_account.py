@@ -12,12 +12,7 @@ from homelab_autoscaler.install.permissions import WEB_ACCOUNT
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime.client.patch import MergePatch, merge
 
-pytestmark = [
-    pytest.mark.security,
-    pytest.mark.timeout(300),
-    pytest.mark.requirement("SEC-215"),
-    pytest.mark.usefixtures("webhook_down"),
-]
+pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.requirement("SEC-215")]
 
 INFRA = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}"
 SCHEDULES = f"/apis/{fivespot.GROUP}/v1beta1/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
@@ -62,8 +57,8 @@ DENIED = [
 ]
 
 
-@pytest.fixture(scope="module")
-def thief(cluster):
+@pytest.fixture
+def thief(cluster, webhook_down):
     """The ServiceAccount's client. The operator does not get the role for requesting its token."""
     component = ROOT / "config/components/web-ui-forward-auth"
     bodies = [

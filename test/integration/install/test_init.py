@@ -338,6 +338,7 @@ def test_second_machine_on_one_device_is_rejected(lab):
     assert not lab.file.exists()
 
 
+@pytest.mark.partners
 @pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-8")
 def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
