@@ -343,8 +343,8 @@ SCHEDULE_SCENARIOS: Final = (
     Scenario(
         window_opens_while_reclaimed,
         wait_for_end=wait_until_active_and_ready,
-        # The machine is off, so it gets a return grace period only if its startup begins before the return finishes.
-        benign=(r"slot .*/return-until",),
+        # The machine is off, so the return writes these annotations only if the startup begins before it finishes.
+        benign=(r"slot .*/(return-until|powered-on)",),
     ),
     Scenario(on_demand_claim, wait_for_end=_off_in_phase("Inactive")),
     Scenario(time_based_provider_opens_and_closes, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
