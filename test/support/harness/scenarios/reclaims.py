@@ -214,8 +214,9 @@ RECLAIM_SCENARIOS: Final = (
         before=_reclaimable(_boot_once),
         group=_KEEP_NODES,
         machine={"boot_seconds": 120.0},  # In real time this is four seconds, enough to send the request meanwhile.
-        # The condition is never set if the machine is already up when a restarted manager sees the request.
-        benign=(r"slot .*status\.conditions\.PowerUnknown.*",),
+        # A restarted manager may find the machine already up. It then never sets the condition, and does not attribute
+        # the boot to the owner. The reclaim blocks power actions either way.
+        benign=(r"slot .*status\.conditions\.PowerUnknown.*", r"slot .*/powered-on"),
         wait_for_end=_wait_until_reclaimed,
     ),
     Scenario(
