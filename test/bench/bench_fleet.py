@@ -160,7 +160,7 @@ class FleetBenchmark(ObservedCluster):
     def _calls(self, caller: grpc.Channel) -> dict[str, list[float]]:
         """Return the durations of provider calls in seconds, by method."""
         seconds: dict[str, list[float]] = {}
-        for turn in range(PROVIDER_ROUNDS):
+        for turn in range(self.groups + PROVIDER_ROUNDS):
             id_ = group(turn % self.groups)
             node = pb.ExternalGrpcNode(name=slot(turn * 2 % self.size), providerID="x")
             requests = {
@@ -173,7 +173,8 @@ class FleetBenchmark(ObservedCluster):
             }
             for method, request in requests.items():
                 seconds.setdefault(method, []).append(timed(caller, method, request))
-        return seconds
+        # The first call for a group fills its cache. With those calls, p95 would depend on the number of groups.
+        return {method: durations[self.groups :] for method, durations in seconds.items()}
 
     def _boot(self, caller: grpc.Channel) -> list[StartupTimings]:
         """Scale up one machine at a time and return the timings."""
