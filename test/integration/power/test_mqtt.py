@@ -161,7 +161,8 @@ def test_cached_power_on_its_own_topic_is_no_report(tuya, open_driver):
 
 
 def test_unchanged_power_is_a_new_report_with_filtered_cache(tuya, open_driver):
-    tuya.filtered_cache = {"power"}
+    # A report with a cached state counts as the reply to a query. The real reply could then follow the next report.
+    tuya.filtered_cache = {"power", "state"}
     driver, reports = open_driver(tuya), set()
     assert driver.watts() is None
     for _ in range(2):
