@@ -308,10 +308,15 @@ class HttpClient(ApiClient):
                         ApiResponse(response.status, tuple(response.headers.items()), await response.read())
                     )
                 partial_line = b""
-                async for chunk in response.content.iter_any():
-                    *lines, partial_line = (partial_line + chunk).split(b"\n")
-                    for line in lines:
-                        yield line
+                try:
+                    async for chunk in response.content.iter_any():
+                        *lines, partial_line = (partial_line + chunk).split(b"\n")
+                        for line in lines:
+                            yield line
+                finally:
+                    # A TLS shutdown needs the server's reply. If the event loop ends first, the socket stays open.
+                    if response.connection and response.connection.transport:
+                        response.connection.transport.abort()
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise ConnectionLostError(f"watch {path}: {error!r}") from error
 
