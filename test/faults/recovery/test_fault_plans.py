@@ -41,6 +41,10 @@ THREADED_SCHEDULE_COUNT = 2
 """Number of schedule scenarios that also run with threads."""
 
 
+def real_time_scenarios(scenarios):
+    return [scenario for scenario in scenarios if not scenario.virtual_only]
+
+
 def failures(runner, scenario, baseline, plans, concurrency):
     results = run_plans(runner, scenario, baseline, plans, concurrency)
     return [str(result) for result in results if result.problems]
@@ -164,7 +168,7 @@ def test_fault_during_idle_release_gives_same_result_as_clean_run(scenario):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-1")
 @pytest.mark.any_control_plane
-@pytest.mark.parametrize("scenario", LIFECYCLE_SCENARIOS, ids=str)
+@pytest.mark.parametrize("scenario", real_time_scenarios(LIFECYCLE_SCENARIOS), ids=str)
 @pytest.mark.matrix
 def test_fault_in_threaded_manager_gives_same_result_as_clean_run(shared_harness, scenario):
     baseline = record_baseline(shared_harness, scenario)
@@ -196,7 +200,7 @@ def test_fault_at_reclaim_write_gives_same_result_as_clean_run(scenario):
 @pytest.mark.parametrize(
     "scenario",
     sorted(
-        (scenario for scenario in SCHEDULE_SCENARIOS if not scenario.virtual_only),
+        real_time_scenarios(SCHEDULE_SCENARIOS),
         key=lambda scenario: zlib.crc32(f"{SEED}|{scenario}".encode()),
     )[:THREADED_SCHEDULE_COUNT],
     ids=str,

@@ -166,6 +166,9 @@ def _flatten(value: Any, path: str, names: NameNormalizer) -> Iterator[tuple[str
     elif isinstance(value, list):
         for index, entry in enumerate(value):
             key = entry.get("type", entry.get("name", index)) if isinstance(entry, dict) else index
+            if path.endswith(" spec.taints"):
+                # Several controllers add taints, in any order. A taint is identified by its key and effect.
+                key = f"{entry['key']}:{entry['effect']}"
             yield from _flatten(entry, f"{path}.{names.normalize(str(key))}", names)
     elif isinstance(value, str):
         yield path, _UID.sub("<uid>", _TIMESTAMP.sub("<timestamp>", names.normalize(value)))
