@@ -17,7 +17,7 @@ import zlib
 
 import pytest
 from harness.faults.injector import KILL_FAULTS, Fault
-from harness.faults.plans import deduplicate_plans, generate_plans, record_baseline, run_plans
+from harness.faults.plans import deduplicate_plans, generate_plans, real_time_scenarios, record_baseline, run_plans
 from harness.scenarios.idle import IDLE_SCENARIOS
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
 from harness.scenarios.maintenance import MAINTENANCE_SCENARIOS
@@ -39,10 +39,6 @@ THREADED_CRASH_FRACTION = 1 / 8
 THREADED_ERROR_FRACTION = 1 / 32
 THREADED_SCHEDULE_COUNT = 2
 """Number of schedule scenarios that also run with threads."""
-
-
-def real_time_scenarios(scenarios):
-    return [scenario for scenario in scenarios if not scenario.virtual_only]
 
 
 def failures(runner, scenario, baseline, plans, concurrency):

@@ -33,6 +33,7 @@ from harness.faults.plans import (
     compare_with_baseline,
     deduplicate_plans,
     generate_plans,
+    real_time_scenarios,
     record_baseline,
     run_plans,
 )
@@ -123,7 +124,7 @@ def _scenario_by_name(name: str):
 
 def run_campaign(arguments: argparse.Namespace) -> list[CampaignResult]:
     """Record a baseline for each scenario and run its plans. Progress goes to stderr."""
-    runnable = [scenario for scenario in ALL_SCENARIOS if arguments.virtual or not scenario.virtual_only]
+    runnable = ALL_SCENARIOS if arguments.virtual else real_time_scenarios(ALL_SCENARIOS)
     names = [scenario.name for scenario in runnable if not arguments.scenario or scenario.name in arguments.scenario]
     faults = [fault for fault in Fault if not arguments.fault or fault.name in arguments.fault]
     concurrency = 1 if arguments.virtual else arguments.concurrency

@@ -34,8 +34,6 @@ _IGNORED_PATHS = tuple(
         r".*\.message",
         # The history depends on which intermediate states a reconcile happened to see.
         r"slot .*status\.(recentTransitions.*|previousPhase|displayStatusHistory.*|last(Startup|Shutdown)Time)",
-        # A claim loses its deadline in a separate write after it becomes ready. It may be deleted before that write.
-        r"slot .*status\.lastClaim\.deadlineAt",
         # A target change that is reverted between two reconciles is never recorded.
         r"group .*status\.lastScale(At|Action)",
         # These depend on durations. The energy fault tests check them separately.

@@ -91,6 +91,11 @@ class PlanResult:
         return f"{self.plan}:\n  " + "\n  ".join(self.problems)
 
 
+def real_time_scenarios(scenarios: Iterable[Scenario]) -> list[Scenario]:
+    """Return the scenarios that do not need virtual time."""
+    return [scenario for scenario in scenarios if not scenario.virtual_only]
+
+
 def record_baseline(runner: ScenarioRunner, scenario: Scenario, times: int = 3) -> Baseline:
     """Run a scenario several times without faults and return the baseline.
 

@@ -286,6 +286,8 @@ _NEVER_BOOTS = {"dead": True}
 
 # The status counts only the startups that a reconcile saw. One that ends between two reconciles is missed.
 ACTIVATION_PATHS = (r"slot .*status\.(activations.*|recentActivations.*)",)
+# A ready claim loses its deadline in a separate write. A claim that is deleted at once may still have it.
+_DEADLINE_PATHS = (r"slot .*status\.lastClaim\.deadlineAt",)
 
 LIFECYCLE_SCENARIOS = (
     Scenario(boot, wait_for_end=wait_until_ready),
@@ -317,8 +319,8 @@ LIFECYCLE_SCENARIOS = (
         rounds=3,
         benign=ACTIVATION_PATHS,
     ),
-    Scenario(node_metadata, before=boot, rounds=2),
-    Scenario(configured_metadata, before=boot, rounds=2),
+    Scenario(node_metadata, before=boot, rounds=2, benign=_DEADLINE_PATHS),
+    Scenario(configured_metadata, before=boot, rounds=2, benign=_DEADLINE_PATHS),
     Scenario(manual_request_renewed, slot={"startup": "fails"}, rounds=3, virtual_only=True, benign=ACTIVATION_PATHS),
     Scenario(slot_deletion, before=boot),
     Scenario(
@@ -329,8 +331,9 @@ LIFECYCLE_SCENARIOS = (
         # As with the default settings, a killed manager's lock is cleared only after the previous sleep has settled.
         settings={"lock_timeout": 40.0},
         wait_for_end=wait_until_asleep,
+        benign=_DEADLINE_PATHS,
     ),
-    Scenario(local_storage, before=boot, wait_for_end=wait_until_asleep, virtual_only=True),
+    Scenario(local_storage, before=boot, wait_for_end=wait_until_asleep),
 )
 
 
