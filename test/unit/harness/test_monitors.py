@@ -565,6 +565,25 @@ def test_change_is_attributed_to_a_patch_only_if_the_patch_had_an_effect(label_v
     assert len(history.check_with(ForeignMetadataPreserved)) == violations
 
 
+@pytest.mark.parametrize(
+    ("path", "status", "is_author"),
+    [
+        ("/api/v1/nodes/node-m/status", "False", False),
+        ("/api/v1/nodes/node-m/status", "True", True),
+        ("/apis/example.com/v1/nodes/node-m/status", "False", True),
+    ],
+    ids=["condition already set", "condition changes", "list is replaced"],
+)
+def test_repeated_patch_of_one_node_condition_is_not_the_author_of_another_change(path, status, is_author):
+    conditions = [{"type": "Ready", "status": "True"}, {"type": "Suspended", "status": "False"}]
+    history = cordoned_node(taints=[{"key": "theirs", "effect": "NoSchedule"}])
+    history.put("node", "node-m", by="", status={"conditions": conditions})
+    history.put("node", "node-m", by="", spec={"taints": []})
+    patch = json.dumps({"status": {"conditions": [{"type": "Suspended", "status": status}]}}).encode()
+    history.send("PATCH", path, patch, version=history.entries[-1].version)
+    assert bool(history.check_with(ForeignMetadataPreserved)) == is_author
+
+
 def test_write_after_scenario_end_is_a_violation():
     history = booted().put("slot", "m", status={"phase": "off"})
     assert history.check_with(BecomesIdle, after_end=1) == ["L1: slot m was written after everything was over"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -86,15 +87,19 @@ class RunHistory:
 
 
 def _is_noop_merge_patch(write: WriteRequest, target: JsonObject | None) -> bool:
-    return write.method == "PATCH" and _contains_patch(target, write.json)
+    # The status of a Kubernetes Node gets a strategic merge patch, which keeps the conditions that it does not list.
+    is_strategic = re.match(r"/api/v1/nodes/[^/]+/status", write.path) is not None
+    return write.method == "PATCH" and _contains_patch(target, write.json, merge_lists=is_strategic)
 
 
-def _contains_patch(target: object, patch: object) -> bool:
+def _contains_patch(target: object, patch: object, *, merge_lists: bool) -> bool:
     """Return whether `target` already has every value of the merge patch, and none of the keys that it removes."""
+    if merge_lists and isinstance(patch, list) and isinstance(target, list):
+        return all(any(_contains_patch(old, new, merge_lists=True) for old in target) for new in patch)
     if not isinstance(patch, dict):
         return patch == target
     fields = target if isinstance(target, dict) else {}
-    return all(_contains_patch(fields.get(key), value) for key, value in patch.items())
+    return all(_contains_patch(fields.get(key), value, merge_lists=merge_lists) for key, value in patch.items())
 
 
 @dataclass
