@@ -149,17 +149,18 @@ _DELAY_RESET_AFTER: Final = timedelta(hours=1)
 
 
 def slot_reclaim_status(
-    machine: ScheduledMachine, reclaim: NodeReclaim, handled: HandledReclaimRequest, now: datetime
+    machine: ScheduledMachine, reclaim: NodeReclaim, handled: HandledReclaimRequest, node_name: str, now: datetime
 ) -> ReclaimStatus:
     """Return `status.reclaim` for a completed slot reclaim. An existing record of the same request is kept.
 
-    `handled` is the most recent request that the slot records as handled.
+    `handled` is the most recent request that the slot records as handled. The NodeReclaim's status is written after
+    that, so it may still be empty.
     """
     previous = machine.status.reclaim
     if previous is not None and (previous.node_uid, previous.requested_at) == (handled.node_uid, handled.requested_at):
         return previous
     return ReclaimStatus(
-        node_name=reclaim.status.node_name,
+        node_name=node_name,
         node_uid=handled.node_uid,
         reason=reclaim.spec.reason,
         requested_at=handled.requested_at,

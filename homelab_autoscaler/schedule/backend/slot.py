@@ -310,7 +310,7 @@ def plan_return(
     reclaim, handled_request = snapshot.reclaim, last_handled_request(snapshot.slot)
     if reclaim is None or handled_request is None or snapshot.needs_ejection(reclaim) or reclaim.deleting:
         return None, None
-    status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.now)
+    status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.node_name, snapshot.now)
     status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
     return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=window_requests_machine)
 
