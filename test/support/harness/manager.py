@@ -85,6 +85,7 @@ class InProcessManager:
         raise error
 
     def _mark_killed(self) -> None:
+        self.manager.client.close()  # Otherwise its threads retry every failed request, which delays the restart.
         self._killed.set()
         self.stop.set()
 
