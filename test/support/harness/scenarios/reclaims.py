@@ -204,6 +204,8 @@ def _wait_until_slot_removed(pool: PoolClient, machine: str) -> None:
 
 
 _KEEP_NODES: Final = {"nodeObjects": "Keep"}
+# A returned machine is still on, so the slot controller may create the schedule's claim first, as a handover.
+_HANDOVER_PATHS: Final = (r"claim .*/handover-from",)
 
 RECLAIM_SCENARIOS: Final = (
     Scenario(
@@ -235,11 +237,17 @@ RECLAIM_SCENARIOS: Final = (
         # The Job is counted after its creation. A restarted manager finds the machine reclaimed and does not count it.
         benign=(r"(claim|slot) .*status\.(lastClaim\.)?(lastShutdownAttemptAt|shutdownAttempts|shutdownJobName)",),
     ),
-    Scenario(returned, before=_reclaimable(_schedule_and_reclaim), wait_for_end=wait_until_active_and_ready),
+    Scenario(
+        returned,
+        before=_reclaimable(_schedule_and_reclaim),
+        wait_for_end=wait_until_active_and_ready,
+        benign=_HANDOVER_PATHS,
+    ),
     Scenario(
         returned_by_enabling_schedule,
         before=_reclaimable(_schedule_and_reclaim),
         wait_for_end=wait_until_active_and_ready,
+        benign=_HANDOVER_PATHS,
     ),
     Scenario(
         returned_during_eviction,
