@@ -13,6 +13,7 @@ from harness.scenarios.lifecycle import READINESS_TAINT, Scenario, boot, boot_an
 from harness.scenarios.schedules import start_in_open_window, wait_until_active_and_ready
 from harness.schedule import ScheduleClient
 from homelab_api import names
+from homelab_autoscaler.lifecycle.node.patches import has_powered_off_taint
 from homelab_autoscaler.phase.energy import power_unknown_since
 
 if TYPE_CHECKING:
@@ -40,6 +41,8 @@ def reclaimed_during_boot(pool: PoolClient, machine: str) -> None:
     pool.until("the slot reports booting", lambda: pool.slot(machine).status.phase == "booting")
     MachineOwner(pool, machine).request_reclaim()
     pool.until("the machine is known to be on", lambda: _is_known_on(pool, machine))
+    # An injected conflict causes no watch event, so the operator may retry only at its next resync.
+    pool.until("the powered-off taint is gone", lambda: not has_powered_off_taint(pool.node(f"node-{machine}")))
 
 
 def reclaimed_at_readiness_gate(pool: PoolClient, machine: str) -> None:
