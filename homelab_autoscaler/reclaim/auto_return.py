@@ -153,8 +153,8 @@ def slot_reclaim_status(
 ) -> ReclaimStatus:
     """Return `status.reclaim` for a completed slot reclaim. An existing record of the same request is kept.
 
-    `handled` is the most recent request that the slot records as handled. The NodeReclaim's status is written after
-    that, so it may still be empty.
+    `handled` is the most recent request that the slot records as handled. `node_name` also comes from the slot,
+    because the NodeReclaim's status may not be written yet.
     """
     previous = machine.status.reclaim
     if previous is not None and (previous.node_uid, previous.requested_at) == (handled.node_uid, handled.requested_at):
