@@ -81,17 +81,20 @@ class InProcessManager:
 
     def _on_leadership_lost(self, error: Exception) -> NoReturn:
         """Simulate the process exit after a loss of leadership: block all further requests and stop the manager."""
-        self.injector.dead = True
+        self._disconnect()
         raise error
 
-    def _mark_killed(self) -> None:
+    def _disconnect(self) -> None:
+        self.injector.dead = True
         self.manager.client.close()  # Otherwise its threads retry every failed request, which delays the restart.
+
+    def _mark_killed(self) -> None:
+        self._disconnect()
         self._killed.set()
         self.stop.set()
 
     def kill(self) -> None:
         """Simulate `kill -9`: nothing more is written and the Lease is not released."""
-        self.injector.dead = True
         self._mark_killed()
         self.join()
 
