@@ -12,7 +12,7 @@ from devices.ssh import SshMachine
 
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.drivers import talos
+from homelab_autoscaler.power.drivers import ipmi, talos
 from homelab_autoscaler.power.request import PowerAction
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
@@ -171,6 +171,8 @@ def test_http_reply_that_is_no_explicit_rejection_leaves_the_result_open(runner,
 def test_time_for_an_answer_comes_from_the_job(runner, device, actions, limit_requests, monkeypatch):
     """The next test takes too long for CI. This one shows that no fixed timeout applies instead of the Job's."""
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
+    # The IPMI driver retries a BMC that answers a ping. A single ping waits for 1 s, which is less than the delay.
+    monkeypatch.setattr(ipmi, "_PING_COUNT", 1)
     limit_requests(0.05)
     device.delays = itertools.repeat(1.5)
     assert runner.switch(device, actions[0]) is ExitCode.CONNECTION, runner.messages
