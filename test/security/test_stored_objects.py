@@ -151,7 +151,7 @@ def test_unreadable_claim_is_reported_once_and_can_be_deleted(cluster, pool):
 @pytest.mark.requirement("SEC-103", "SEC-104")
 @pytest.mark.usefixtures("operator")
 def test_machine_stays_on_while_its_node_is_unreadable(cluster, pool):
-    slot, node, claim = boot(cluster, pool, "labelled")
+    slot, node, claim = boot(cluster, pool, "unreadable-node")
     kubelet, path = cluster.kubelet(node).api, f"/api/v1/nodes/{node}"
     keys = [f"{'.'.join(['a' * 60] * 4)}/{number}" for number in range(1900)]
     kubelet.patch(path, {"metadata": {"labels": dict.fromkeys(keys, "")}})
