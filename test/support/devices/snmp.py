@@ -46,6 +46,7 @@ class Pdu(Device):
         self.port = free_port()
         self._reported = ""
         self._connections = []
+        self._stopped = False
         self._cleanup = contextlib.ExitStack()
 
     def settings(self):
@@ -81,6 +82,7 @@ class Pdu(Device):
         return self
 
     def stop(self):
+        self._stopped = True
         for connection in self._connections:  # This ends the scripts, which would outlive snmpd.
             with contextlib.suppress(OSError):
                 connection.shutdown(socket.SHUT_RDWR)
@@ -89,6 +91,8 @@ class Pdu(Device):
     def _serve_values(self, connection, _client):
         """Speak the `pass_persist` protocol of snmpd.conf(5)."""
         self._connections.append(connection)
+        if self._stopped:  # The script connected too late for `stop` to end it.
+            return
         with contextlib.suppress(OSError, StopIteration), connection.makefile() as stream:
             lines = filter(None, map(str.strip, stream))
             for request in lines:
