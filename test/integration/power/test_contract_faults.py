@@ -7,12 +7,13 @@ import pytest
 from devices.base import Fault
 from devices.catalog import DEVICES, as_case
 from devices.http import HttpDevice
+from devices.ipmi import IpmiBmc
 from devices.proxy import FaultProxy
 from devices.ssh import SshMachine
 
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.drivers import ipmi, talos
+from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
@@ -24,12 +25,13 @@ MALFORMED_VALUES = {"not UTF-8": "hunter2\udcff", "empty": "", "blank": " \t", "
 tested_faults = set()
 
 
-def devices_with(fault=None, base=object):
+def devices_with(fault=None, base=object, without=()):
     """Run a test with each device that can have the fault. CI runs a sample, and the exhaustive suite the rest."""
     tested_faults.add(fault)
     # Real servers need real timeouts. pyghmi takes about a minute to give up a command.
     marks = [] if fault is Fault.WRONG_STATE else [pytest.mark.exhaustive, pytest.mark.timeout(300)]
-    cases = [as_case(kind, *marks) for kind in DEVICES if fault not in kind.immune_to and issubclass(kind, base)]
+    kinds = [kind for kind in DEVICES if issubclass(kind, base) and not issubclass(kind, without)]
+    cases = [as_case(kind, *marks) for kind in kinds if fault not in kind.immune_to]
     return lambda test: pytest.mark.matrix(short=2)(pytest.mark.parametrize("device", cases, indirect=True)(test))
 
 
@@ -167,12 +169,11 @@ def test_http_reply_that_is_no_explicit_rejection_leaves_the_result_open(runner,
     assert len(device.commands()) == 1 or not device.has_button
 
 
-@devices_with(Fault.SLOW)
+# pyghmi has a fixed login timeout, which the driver works around. test_ipmi.py covers that.
+@devices_with(Fault.SLOW, without=IpmiBmc)
 def test_time_for_an_answer_comes_from_the_job(runner, device, actions, limit_requests, monkeypatch):
     """The next test takes too long for CI. This one shows that no fixed timeout applies instead of the Job's."""
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
-    # The IPMI driver retries a BMC that answers a ping. A single ping waits for 1 s, which is less than the delay.
-    monkeypatch.setattr(ipmi, "_PING_COUNT", 1)
     limit_requests(0.05)
     device.delays = itertools.repeat(1.5)
     assert runner.switch(device, actions[0]) is ExitCode.CONNECTION, runner.messages
