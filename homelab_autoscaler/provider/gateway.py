@@ -86,9 +86,9 @@ class Gateway:
                 self._record_rejection(f"{MAX_CLIENTS} clients are already connected")
             else:
                 self._acceptor.exempt(connection)
-                await self._forward(
-                    reader, asyncio.StreamWriter(transport, protocol, reader, asyncio.get_running_loop())
-                )
+                # Keep the writer until the transport is closed below. Freeing it earlier causes a ResourceWarning.
+                writer = asyncio.StreamWriter(transport, protocol, reader, asyncio.get_running_loop())
+                await self._forward(reader, writer)
         finally:
             if not transport.is_closing():
                 transport.abort()

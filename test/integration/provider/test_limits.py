@@ -15,9 +15,10 @@ from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, NodeClaim
-from homelab_autoscaler.provider.gateway import MAX_CLIENTS, MAX_UNACKNOWLEDGED_BYTES
+from homelab_autoscaler.provider.gateway import MAX_CLIENTS, MAX_UNACKNOWLEDGED_BYTES, Gateway
 from homelab_autoscaler.provider.limits import MAX_DELETE_REQUEST_BYTES, MAX_REQUEST_BYTES, WORKERS
 from homelab_autoscaler.provider.service import MAX_DELETED_NODES, SERVICE_NAME
+from homelab_autoscaler.runtime.stop import StopSignal
 from homelab_autoscaler.runtime.testing import eventually
 
 pytestmark = pytest.mark.timeout(60)
@@ -187,3 +188,16 @@ def test_shutdown_rejects_new_calls_and_lets_a_running_call_finish(pool):
         resume.set()
         call.result(10)
     assert len(pool.requested_slots()) == 1
+
+
+def test_client_that_connects_after_grpcio_has_stopped_is_disconnected(tmp_path):
+    """An unclosed stream also fails this test, on the Python versions that warn about one."""
+    gateway, stop = Gateway("127.0.0.1:0", str(tmp_path / "missing.sock"), tls=lambda: None), StopSignal()
+    thread = threading.Thread(target=gateway.run, args=(stop,))
+    thread.start()
+    try:
+        with socket.create_connection(("127.0.0.1", gateway.port), timeout=5) as connection:
+            assert connection.recv(1) == b""
+    finally:
+        stop.set()
+        thread.join()
