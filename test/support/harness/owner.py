@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Final
 from harness.schedule import SCHEDULE_NAME, ScheduleClient
 from homelab_api import names
 from homelab_api.core import CoreNode, Namespace
-from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS
 from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ class MachineOwner:
     def return_machine(self) -> None:
         """Return the machine, as `homelab-autoscaler return` does."""
         if ScheduleClient(self._pool).current is not None:
-            metadata = {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}
+            metadata = {"annotations": dict.fromkeys(RECLAIM_ANNOTATIONS)}
             body = {"metadata": metadata, "spec": {"schedule": {"enabled": True}}}
             self._pool.client.patch(ScheduledMachine, SCHEDULE_NAME, self._pool.namespace, MergePatch(body))
         self._pool.return_machine(self._machine)
