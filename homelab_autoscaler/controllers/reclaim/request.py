@@ -106,8 +106,12 @@ class ReclaimRequestReconciler:
         # The exact text of the timestamp identifies the request. `spec.requestedAt` only has the parsed time.
         reclaim_annotations = {names.ANNOTATION_RECLAIM_REQUESTED_AT: reclaim_request.requested_at}
         if existing is None:
+            # Without the finalizer, an early return would leave the request unhandled, and it would reclaim again.
             metadata = ObjectMeta(
-                name=snapshot.slot.name, namespace=snapshot.slot.namespace, annotations=reclaim_annotations
+                name=snapshot.slot.name,
+                namespace=snapshot.slot.namespace,
+                annotations={**reclaim_annotations, names.ANNOTATION_RECLAIMED_NODE_NAME: snapshot.node_name},
+                finalizers=[names.FINALIZER_RECLAIM],
             )
             try:
                 self._deps.client.create(NodeReclaim(metadata=metadata, spec=spec))

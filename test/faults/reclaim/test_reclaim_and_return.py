@@ -161,6 +161,24 @@ def test_return_is_counted_despite_operator_crash(workstation):
     assert cluster.scheduled_machine().status.reclaim.returns == 1
 
 
+def test_return_right_after_reclaim_is_created_is_not_lost(workstation):
+    cluster = workstation
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("in service", lambda: has_ready_claim(cluster))
+    hook = RequestHook(
+        cluster,
+        lambda method, target, _: method == "POST" and "/nodereclaims" in target,
+        action=lambda: cluster.client.delete(NodeReclaim, "m", "lab"),
+    )
+    request_reclaim(cluster)
+    cluster.run(400)  # Longer than a resync.
+    assert hook.triggered
+    assert get_reclaim(cluster) is None
+    assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.node().metadata.annotations
+    assert has_ready_claim(cluster)
+    assert cluster.commands() == ["on"]
+
+
 @pytest.mark.slow
 def test_manual_return_resets_return_backoff(workstation):
     """All three returns are immediate, because the second one is manual and resets the backoff."""
