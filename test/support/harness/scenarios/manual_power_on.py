@@ -76,6 +76,8 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
         before=boot,
         machine={"boot_seconds": 3.0},
         wait_for_end=_wait_until_left_to_owner,
+        # If the claim is gone before a retry, the lock is taken again with the next number. No Job uses that number.
+        benign=(r"slot .*/shutdown-seq",),
     ),
     _scenario(
         owner_powers_on_after_shutdown,
