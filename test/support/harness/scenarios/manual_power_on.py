@@ -64,6 +64,9 @@ def _scenario(run: Callable[..., None], **fields: Any) -> Scenario:
     return Scenario(run, virtual_only=True, **fields)
 
 
+# If the claim is gone before a retry, the lock is taken again with the next number. No Job uses that number.
+_SHUTDOWN_NUMBER_PATHS: Final = (r"slot .*/shutdown-seq",)
+
 MANUAL_POWER_ON_SCENARIOS: Final = (
     _scenario(
         window_borrows_owners_machine,
@@ -76,8 +79,7 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
         before=boot,
         machine={"boot_seconds": 3.0},
         wait_for_end=_wait_until_left_to_owner,
-        # If the claim is gone before a retry, the lock is taken again with the next number. No Job uses that number.
-        benign=(r"slot .*/shutdown-seq",),
+        benign=_SHUTDOWN_NUMBER_PATHS,
     ),
     _scenario(
         owner_powers_on_after_shutdown,
@@ -86,6 +88,7 @@ MANUAL_POWER_ON_SCENARIOS: Final = (
         slot={"driver": "redfish", "power": {"sleep": "keepNode"}},
         machine={"boot_seconds": 3.0, "suspends": True},
         wait_for_end=_wait_until_left_to_owner,
+        benign=_SHUTDOWN_NUMBER_PATHS,
     ),
     _scenario(
         kept_on_after_shutdown,
