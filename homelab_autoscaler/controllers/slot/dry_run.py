@@ -19,6 +19,7 @@ from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.active import attempt_number, find_failure
 from homelab_autoscaler.controllers.slot.next_claim import due_request
+from homelab_autoscaler.controllers.slot.power_on import with_uncached_evidence
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
 from homelab_autoscaler.demand.idle import is_candidate, plan_releases
@@ -326,8 +327,9 @@ class _Prediction:
             self._actions.append(f"delete the Node object {snapshot.node_name}")
 
     def _record_power_on(self) -> None:
-        record = power_on.current_record(self._snapshot, self._deps.settings)
-        self._annotate(record.changes_to(self._snapshot.slot))
+        deps, snapshot = self._deps, self._snapshot
+        record = with_uncached_evidence(deps, snapshot, power_on.current_record(snapshot, deps.settings))
+        self._annotate(record.changes_to(snapshot.slot))
 
     def _annotate(self, annotations: Mapping[str, str | None]) -> None:
         self._snapshot = replace(self._snapshot, slot=_with_metadata(self._snapshot.slot, annotations))

@@ -51,9 +51,7 @@ def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Ste
     cached_record = power_on.current_record(snapshot, deps.settings)
     if cached_record.is_manual and not (stored and stored.is_manual) and not _is_manual_uncached(deps, snapshot):
         return stop_and_requeue(deps, snapshot)
-    record = _with_startup_result(deps, snapshot, cached_record)
-    if _watches_lease(snapshot, record) and _has_resumed(deps, snapshot, record):
-        record = power_on.manual_record(snapshot, record, deps.settings)
+    record = with_uncached_evidence(deps, snapshot, cached_record)
 
     is_absent = names.ANNOTATION_POWERED_ON not in slot.metadata.annotations
     if record == stored or (is_absent and record.state is PowerOnState.OFF):
@@ -64,6 +62,16 @@ def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Ste
         message = f"annotation {names.ANNOTATION_POWERED_ON} has an invalid value, so it was reset to {record.state}"
         deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
     return stop_and_requeue(deps, snapshot)
+
+
+def with_uncached_evidence(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, record: PowerOnRecord
+) -> PowerOnRecord:
+    """Return the record, corrected by what the startup Job's pod and the kubelet's Lease show."""
+    record = _with_startup_result(deps, snapshot, record)
+    if _watches_lease(snapshot, record) and _has_resumed(deps, snapshot, record):
+        return power_on.manual_record(snapshot, record, deps.settings)
+    return record
 
 
 def _is_manual_uncached(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:

@@ -8,6 +8,7 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import VirtualCluster
+from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
 
@@ -418,6 +419,22 @@ def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_is_not_ready(clust
     restart_in_dry_run(cluster)
     cluster.press_power_button()
     cluster.until("the kubelet has started", lambda: cluster.node().condition("Ready").status == "False")
+    assert "leave machine m on" in dry_run_message(cluster, cluster.slot())
+
+
+@pytest.mark.requirement("PAUSE-9")
+def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_stayed_ready(cluster):
+    restart_in_normal_mode(cluster)
+    slot = {**WORKSTATION, **redfish_slot_spec("m", sleep="keepNode")}
+    cluster.add_machine(slot=slot, boot_seconds=3, stop_seconds=3, suspends=True)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("asleep", lambda: sum(job.succeeded for job in cluster.jobs()) == 2, step=0.5)
+    cluster.run(2)
+    cluster.kill_operator()
+    cluster.press_power_button()
+    cluster.run(15)
+    restart_in_dry_run(cluster)
+    cluster.run(1)
     assert "leave machine m on" in dry_run_message(cluster, cluster.slot())
 
 
