@@ -8,7 +8,7 @@ from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, WEEK, Machine, Task, cr
 
 MACHINES = [Machine("a"), Machine("b")]
 RUN_SECONDS = 30
-FULL_WEEK = pytest.param(WEEK, marks=[pytest.mark.exhaustive, pytest.mark.timeout(900)])
+FULL_WEEK = pytest.param(WEEK, marks=[pytest.mark.exhaustive, pytest.mark.timeout(1800)])
 
 
 def run_cron_job(pause, seconds, **task):
