@@ -26,6 +26,8 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import TimeBasedSpotSchedule
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim, ReclaimPhase
+from homelab_autoscaler.actions import reclaims
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
 from homelab_autoscaler.runtime import MergePatch
 
@@ -59,8 +61,8 @@ REQUESTS = {
     ),
     "claim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodeclaims/[^/]+"), "collection"),
     "reclaim create": (RequestPattern("POST", rf"{API_PREFIX}/nodereclaims"), "taken"),
-    "reclaim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+"), "taken"),
-    "reclaim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+/status"), "taken"),
+    "reclaim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+"), "manual visit"),
+    "reclaim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+/status"), "taken manual"),
     "reclaim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodereclaims/[^/]+"), "visit"),
     "group metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+"), "boot adoption return"),
     "group status": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+/status"), "boot shutdown adoption return"),
@@ -196,6 +198,15 @@ def agent_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"annotations": annotations}}))
 
 
+def manual_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
+    """Reclaim a ready machine as a user does. The operator has to add the finalizer to this NodeReclaim."""
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
+    cluster.run(30)
+    deny()
+    reclaims.reclaim(Actor(cluster.client, cluster.clock), cluster.slot(), "a game")
+
+
 def resume(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Leave a stale Suspended condition on the Node of a running machine."""
     cluster.claim_and_wait_until_ready()
@@ -240,12 +251,15 @@ OPERATIONS = {
     "hours": schedule_window,
     "provided": provided_window,
     "taken": agent_reclaim,
+    "manual": manual_reclaim,
     "visit": power_button_reclaim,
     "woken": resume,
 }
 """Each function brings the cluster to the start of its operation and calls `deny()` where the denial begins."""
 ENDS_IN_SERVICE = {"boot", "gate", "adoption", "hours", "provided", "woken"}
 """Operations that end with the machine in service."""
+ENDS_RECLAIMED = {"taken", "manual"}
+"""Operations that end with the machine reclaimed."""
 
 
 def true_conditions(cluster: VirtualCluster, machine: str) -> list:
@@ -379,7 +393,7 @@ def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
     run_until_denial_ends(cluster, case, denier, machine)
     assert denier.hits
     # Retries must back off. A reclaim is the exception for its first 30 seconds.
-    urgent_retries = 60 if case.operation == "taken" else 0
+    urgent_retries = 60 if case.operation in ENDS_RECLAIMED else 0
     assert len(denier.hits) <= 20 + urgent_retries + case.duration / 3, denier.hits[-20:]
     assert not misleading_reasons(cluster, machine)
     if case.operation != "collection":
@@ -389,7 +403,7 @@ def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
         assert not cluster.node().spec.unschedulable
     denier.rules.clear()
     cluster.run(330)  # Longer than the idle resync, at which denied requests are retried.
-    if case.operation == "taken":
+    if case.operation in ENDS_RECLAIMED:
         verify_reclaim_and_return(cluster)
     live = [claim for claim in cluster.claims() if claim.wants_machine and claim.slot_name == machine]
     if case.operation in ENDS_IN_SERVICE and case.duration <= 700:  # A longer denial outlasts the claim's deadline.
