@@ -9,6 +9,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.actions import reclaims
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.slow]
@@ -57,10 +59,7 @@ def is_reclaim_complete(cluster, number):
 
 
 def return_machine(cluster):
-    """Make the same changes as the `return` command."""
-    body = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}, "spec": {"schedule": {"enabled": True}}}
-    cluster.client.patch(type(cluster.scheduled_machine()), "hours", "lab", MergePatch(body))
-    cluster.client.delete(NodeReclaim, "m", "lab")
+    reclaims.return_machine(Actor(cluster.client, cluster.clock), cluster.slot())
 
 
 def crash_at_write(cluster, number, done):

@@ -12,9 +12,11 @@ from harness.scenarios.lifecycle import READINESS_TAINT
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Namespace
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
+from homelab_autoscaler.actions import reclaims
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.lookup import find_closed_schedule
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, source_of
@@ -289,12 +291,7 @@ class Homelab:
     def return_machine(self, machine: Machine) -> str:
         if (reclaim := self.node_reclaim(machine)) is None or reclaim.deleting:
             return ""
-        schedule = self.schedule(machine)
-        if schedule is not None and ANNOTATION_RECLAIM_DISABLED in schedule.metadata.annotations:
-            body = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}}
-            body["spec"] = {"schedule": {"enabled": True}}
-            self.cluster.client.patch(ScheduledMachine, machine.name, NAMESPACE, MergePatch(body))
-        self.cluster.client.delete(NodeReclaim, machine.name, NAMESPACE)
+        reclaims.return_machine(Actor(self.cluster.client, self.cluster.clock), self.cluster.slot(machine.name))
         return "a user returns it"
 
     def leave(self, machine: Machine) -> str:
