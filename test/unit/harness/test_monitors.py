@@ -556,32 +556,22 @@ def test_monitor_accepts_valid_scenario(monitor, build_history):
     assert build_history().check_with(monitor) == []
 
 
-@pytest.mark.parametrize(("label_value", "violations"), [(None, 0), ("new", 1)], ids=["no-op", "effective"])
-def test_change_is_attributed_to_a_patch_only_if_the_patch_had_an_effect(label_value, violations):
-    history = cordoned_node(taints=[{"key": "theirs", "effect": "NoSchedule"}])
-    history.put("node", "node-m", by="", spec={"taints": []})
-    patch = json.dumps({"metadata": {"labels": {"example": label_value}}}).encode()
-    history.send("PATCH", "/node/node-m", patch, version=history.entries[-1].version)
-    assert len(history.check_with(ForeignMetadataPreserved)) == violations
-
-
 @pytest.mark.parametrize(
-    ("path", "status", "is_author"),
+    ("patch", "violations"),
     [
-        ("/api/v1/nodes/node-m/status", "False", False),
-        ("/api/v1/nodes/node-m/status", "True", True),
-        ("/apis/example.com/v1/nodes/node-m/status", "False", True),
+        ({"spec": {"taints": []}}, 1),
+        ({"metadata": {"labels": {"example": None}}}, 0),
+        ({"status": {"conditions": [{"type": "Suspended", "lastTransitionTime": "2026-01-01T00:00:00.5Z"}]}}, 0),
     ],
-    ids=["condition already set", "condition changes", "list is replaced"],
+    ids=["removes the taint", "removes a missing label", "repeats a condition whose time the server truncated"],
 )
-def test_repeated_patch_of_one_node_condition_is_not_the_author_of_another_change(path, status, is_author):
-    conditions = [{"type": "Ready", "status": "True"}, {"type": "Suspended", "status": "False"}]
+def test_change_is_attributed_to_a_patch_only_if_the_patch_had_an_effect(patch, violations):
+    conditions = [{"type": "Ready"}, {"type": "Suspended", "lastTransitionTime": "2026-01-01T00:00:00Z"}]
     history = cordoned_node(taints=[{"key": "theirs", "effect": "NoSchedule"}])
     history.put("node", "node-m", by="", status={"conditions": conditions})
     history.put("node", "node-m", by="", spec={"taints": []})
-    patch = json.dumps({"status": {"conditions": [{"type": "Suspended", "status": status}]}}).encode()
-    history.send("PATCH", path, patch, version=history.entries[-1].version)
-    assert bool(history.check_with(ForeignMetadataPreserved)) == is_author
+    history.send("PATCH", "/api/v1/nodes/node-m", json.dumps(patch).encode(), version=history.entries[-1].version)
+    assert len(history.check_with(ForeignMetadataPreserved)) == violations
 
 
 def test_write_after_scenario_end_is_a_violation():

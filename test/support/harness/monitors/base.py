@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -86,20 +85,17 @@ class RunHistory:
     max_lag: timedelta = timedelta()
 
 
-def _is_noop_merge_patch(write: WriteRequest, target: JsonObject | None) -> bool:
-    # The status of a Kubernetes Node gets a strategic merge patch, which keeps the conditions that it does not list.
-    is_strategic = re.match(r"/api/v1/nodes/[^/]+/status", write.path) is not None
-    return write.method == "PATCH" and _contains_patch(target, write.json, merge_lists=is_strategic)
+def _is_noop_merge_patch(write: WriteRequest, change: ObjectChange) -> bool:
+    return write.method == "PATCH" and not _patched_field_differs(write.json, change.before, change.after)
 
 
-def _contains_patch(target: object, patch: object, *, merge_lists: bool) -> bool:
-    """Return whether `target` already has every value of the merge patch, and none of the keys that it removes."""
-    if merge_lists and isinstance(patch, list) and isinstance(target, list):
-        return all(any(_contains_patch(old, new, merge_lists=True) for old in target) for new in patch)
+def _patched_field_differs(patch: object, before: object, after: object) -> bool:
+    """Return whether any field that the merge patch names differs between two stored versions of an object."""
+    # The values in the patch are no guide, because the server merges lists and truncates timestamps.
     if not isinstance(patch, dict):
-        return patch == target
-    fields = target if isinstance(target, dict) else {}
-    return all(_contains_patch(fields.get(key), value, merge_lists=merge_lists) for key, value in patch.items())
+        return before != after
+    old, new = (fields if isinstance(fields, dict) else {} for fields in (before, after))
+    return any(_patched_field_differs(value, old.get(key), new.get(key)) for key, value in patch.items())
 
 
 @dataclass
@@ -141,7 +137,7 @@ class ReplayState:
         """Return the manager that made the change, as `<identity>/<transitions>`, or "" for other clients."""
         # A patch that changes nothing returns the resourceVersion of the previous write, which may be another client's.
         writes = self._writes_by_version.get(change.version, [])
-        return next((write.author for write in writes if not _is_noop_merge_patch(write, change.before)), "")
+        return next((write.author for write in writes if not _is_noop_merge_patch(write, change)), "")
 
     def all(self, kind: str) -> list[JsonObject]:
         """Return all objects of a kind."""
