@@ -113,11 +113,14 @@ def test_large_pods_are_listed_in_little_memory(make_pod):
     try:
         page = parse_document(Pod, b'{"items":[', [text, b",", text, b"]}"], "items")
         pods = [to_model(Pod, item) for item in page.pop("items")]
-        kept, peak = tracemalloc.get_traced_memory()
+        assert [(pod.uid, needs_eviction(pod), pod.unreadable_reason) for pod in pods] == [("uid-x", True, "")] * 2
+        # tracemalloc counts the whole process, so measure the pods by what their removal frees.
+        with_pods, peak = tracemalloc.get_traced_memory()
+        pods.clear()
+        without_pods, _ = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert [(pod.uid, needs_eviction(pod), pod.unreadable_reason) for pod in pods] == [("uid-x", True, "")] * 2
-    assert kept < 500_000
+    assert with_pods - without_pods < 500_000
     assert peak < 4_000_000
 
 
