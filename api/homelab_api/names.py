@@ -151,7 +151,7 @@ ANNOTATION_MAINTENANCE: Final = f"{GROUP}/maintenance"
 ANNOTATION_WAKE_BACKOFF: Final = f"{GROUP}/wake-backoff"
 """On a slot, JSON: the pods that have wasted boots, and when they may wake the machine again. Remove it to reset."""
 ANNOTATION_MOVED_PODS: Final = f"{GROUP}/moved-pods"
-"""On a slot, JSON: when wake on demand last released the machine with pods on it, and the controllers of those pods."""
+"""On a slot, JSON: when wake on demand last moved pods off the machine or gave that up, and their controllers."""
 OPERATOR_ONLY_ANNOTATIONS: Final = (
     ANNOTATION_WAKE_BACKOFF,
     ANNOTATION_SHED_CLAIM,

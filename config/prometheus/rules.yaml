@@ -233,6 +233,13 @@ spec:
             summary: Wake on demand does not work for pool {{ $labels.group }}
             description: Pending pods do not start machines, and idle machines stay on. Run "homelab-autoscaler status" to see the cause.
             runbook_url: docs/reference/reasons.md#wakeondemandready
+        - alert: HomelabAutoscalerKeptOnByStrayPod
+          expr: time() - min by (group, slot, stray_pod) (homelab_autoscaler_slot_stray_pod_since_timestamp_seconds) > 86400
+          labels: {severity: warning}
+          annotations:
+            summary: Pod {{ $labels.stray_pod }} keeps machine {{ $labels.slot }} on
+            description: For a day, only pods that did not wake the machine have kept it on. Run "homelab-autoscaler explain {{ $labels.slot }}" for the fix.
+            runbook_url: docs/reference/reasons.md#neededbypods
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           expr: max by (group) (homelab_autoscaler_group_condition{condition="AutoscalerConnected",reason="Disconnected"}) == 1
           for: 5m

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node
     from homelab_api.v2alpha1.energy import ClaimEnergy
+    from homelab_api.v2alpha1.nodeclaim import StrayPod
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
 
@@ -148,20 +149,25 @@ class ClaimStatusWriter:
         publish_condition_warnings(self._events, claim, changes)
         return self._write(claim, fields={}, changes=changes)
 
-    def set_idle(self, claim: NodeClaim, condition: Condition, since: datetime) -> None:
-        """Set the Idle condition. If it is True, its transition time becomes `since`, even if it was True before."""
-        stored = claim.condition(ClaimCondition.IDLE)
-        if condition.status != "True" or (stored and (stored.status, stored.last_transition_time) == ("True", since)):
-            self.set_conditions(claim, condition)
-            return
-        merged = merge_conditions(without_conditions(claim.status.conditions, condition.type), [condition], since)
-        self._write(claim, {"conditions": [entry.to_json() for entry in merged]})
+    def set_idle(
+        self,
+        claim: NodeClaim,
+        condition: Condition | None,
+        since: datetime | None = None,
+        stray_pod: StrayPod | None = None,
+    ) -> None:
+        """Set the Idle condition and `status.strayPod`. None removes them.
 
-    def clear_idle(self, claim: NodeClaim) -> None:
-        """Remove the Idle condition, if the claim has it."""
-        others = without_conditions(claim.status.conditions, ClaimCondition.IDLE)
-        if others != claim.status.conditions:
-            self._write(claim, {"conditions": [entry.to_json() for entry in others]})
+        If the condition is True, its transition time becomes `since`, even if it was True before.
+        """
+        conditions, stored = claim.status.conditions, claim.condition(ClaimCondition.IDLE)
+        at = since if since and condition and condition.status == "True" else None
+        if condition is None or (at and stored and stored.last_transition_time != at):
+            conditions = without_conditions(conditions, ClaimCondition.IDLE)
+        conditions = merge_conditions(conditions, [condition] if condition else [], at or self._clock.now())
+        if (conditions, stray_pod) != (claim.status.conditions, claim.status.stray_pod):
+            entries = [entry.to_json() for entry in conditions]
+            self._write(claim, {"conditions": entries, "strayPod": stray_pod and stray_pod.to_json()})
 
     def set_machine_committed(
         self, claim: NodeClaim, message: str, *, power_requested: bool, at: datetime | None = None

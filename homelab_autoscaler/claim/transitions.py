@@ -12,7 +12,7 @@ from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
 from homelab_autoscaler.claim.sources import source_of
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_api.v2alpha1 import Group, NodeClaim
 
 STARTUP_FAILURES: Final = frozenset(
     {
@@ -107,6 +107,12 @@ def end_reason(claim: NodeClaim) -> Reason:
 def demands_power_off(claim: NodeClaim) -> bool:
     """Return whether the claim was deleted for one of the `POWER_OFF_REASONS`."""
     return claim.deleting and end_reason(claim) in POWER_OFF_REASONS
+
+
+def is_released_as_unneeded(claim: NodeClaim, group: Group | None) -> bool:
+    """Return whether the claim was released because wake on demand found no pod that needs the machine."""
+    has_expired = end_reason(claim) is Reason.EXPIRED and group is not None and group.spec.wake_on_demand is not None
+    return claim.deleting and (has_expired or end_reason(claim) is Reason.IDLE)
 
 
 def can_hand_over(claim: NodeClaim) -> bool:

@@ -16,18 +16,23 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.demand import WakeOnDemand
+from homelab_api.v2alpha1.nodeclaim import StrayPod
 from homelab_autoscaler.claim.ranking import hourly_rate
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.demand.backoff import settled_at
+from homelab_autoscaler.demand.backoff import settled_at, template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
-from homelab_autoscaler.demand.usage import Usage, is_lasting, is_workload
+from homelab_autoscaler.demand.usage import is_lasting, is_workload
+from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -37,7 +42,10 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-    from homelab_autoscaler.demand.usage import BlockingPod
+    from homelab_autoscaler.demand.usage import BlockingPod, Usage
+    from homelab_autoscaler.lifecycle.dependencies import ScheduleLookup
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
 
@@ -62,10 +70,11 @@ class Candidate:
         slot: The claim's slot.
         group: The slot's pool.
         claim: The claim.
-        evicted: The pods that a release would evict.
-        blocking_pods: The evicted pods that need the machine.
+        evicted: The pods that a release would evict, except Longhorn's instance manager.
+        blocking_pods: The pods that need the machine.
+        stray_tasks: The pods, such as those of small Jobs, that have to end first but do not restart the timeout.
         idle_since: The start of the idle timeout. It has no meaning while `blocking_pods` is not empty.
-        blocker: Why the machine stays on although it is idle, or "".
+        blocker: What else keeps the machine on, or "".
         blocked_until: When the passing of time may end that, or None.
     """
 
@@ -74,6 +83,7 @@ class Candidate:
     claim: NodeClaim
     evicted: Sequence[PodSummary]
     blocking_pods: Sequence[BlockingPod]
+    stray_tasks: Sequence[BlockingPod]
     idle_since: datetime
     blocker: str = ""
     blocked_until: datetime | None = None
@@ -83,23 +93,47 @@ class Candidate:
         """When the idle timeout ends."""
         return self.idle_since + _timeout(self.group)
 
+    @property
+    def is_free(self) -> bool:
+        """Whether only the idle timeout keeps the machine on."""
+        return not (self.blocking_pods or self.stray_tasks or self.blocker)
+
     def is_due(self, now: datetime) -> bool:
         """Return whether the claim is to be released now."""
-        return not self.blocking_pods and not self.blocker and now >= self.due_at
+        return self.is_free and now >= self.due_at
+
+    def stray_pod(self, now: datetime) -> StrayPod | None:
+        """Return the claim's `status.strayPod`."""
+        pods = [entry.pod for entry in self.blocking_pods or (self.stray_tasks if now >= self.due_at else ())]
+        if self.blocker or not pods or not set(templates_of(self.claim)).isdisjoint(map(template_key, pods)):
+            return None
+        stored = self.claim.status.stray_pod
+        return StrayPod(name=pods[0].key, since=(stored and stored.since) or now.replace(microsecond=0))
 
     @property
     def condition(self) -> Condition:
         """The claim's `Idle` condition, without its transition time."""
         if self.blocking_pods:
-            # Without a count, and with the oldest pods first, the message rarely changes while pods come and go.
-            listed = [f"pod {entry.pod.key} {entry.reason}" for entry in self.blocking_pods[:_MAX_LISTED_PODS]]
-            more = ["more pods need the machine"] if len(self.blocking_pods) > _MAX_LISTED_PODS else []
-            return new_condition(ClaimCondition.IDLE, False, NEEDED_BY_PODS, "; ".join(listed + more))
+            return needed_by(self.blocking_pods)
         if self.blocker:
             message = f"no running pod needs the machine, but it stays on: {self.blocker}"
             return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, message)
+        if self.stray_tasks:
+            when = f"the machine is released at {format_time(self.due_at)}, or as soon as its running tasks have ended"
+            return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, f"{when}. {_describe(self.stray_tasks)}")
         message = f"no pod needs the machine, so it is released at {format_time(self.due_at)}"
         return new_condition(ClaimCondition.IDLE, True, NOT_NEEDED, message)
+
+
+def needed_by(blocking_pods: Sequence[BlockingPod]) -> Condition:
+    """Return the `Idle` condition of a claim whose machine these pods need."""
+    return new_condition(ClaimCondition.IDLE, False, NEEDED_BY_PODS, _describe(blocking_pods))
+
+
+def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
+    # Without a count, and with the oldest pods first, the message rarely changes while pods come and go.
+    more = " More pods need the machine." if len(blocking_pods) > _MAX_LISTED_PODS else ""
+    return " ".join(entry.describe() for entry in blocking_pods[:_MAX_LISTED_PODS]) + more
 
 
 def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:
@@ -115,6 +149,18 @@ def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
     return claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
 
 
+def may_take_over(snapshot: SlotSnapshot, schedules: ScheduleLookup | SlotSchedules, settings: Settings) -> bool:
+    """Return whether a pod that needs the machine gets a new claim for it when the owning claim ends."""
+    claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
+    if claim is None or claim.phase is not ClaimPhase.READY or group is None or node is None:
+        return False
+    if group.spec.wake_on_demand is None and source_of(claim) is not WAKE_ON_DEMAND:
+        return False
+    if snapshot.gate_blocker(node) or is_force_requested(snapshot) or schedules.objection_to(snapshot, None):
+        return False
+    return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
+
+
 def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
     """Return when the claim is released according to its stored condition, or None if something keeps it."""
     stored = claim.condition(ClaimCondition.IDLE)
@@ -126,31 +172,25 @@ def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
 
 
 def plan_releases(
-    view: ClusterView,
-    protection: NodeProtection,
-    settings: Settings,
-    now: datetime,
-    seen_pods: Iterable[PodSummary] = (),
+    usage: Usage, protection: NodeProtection, settings: Settings, seen_pods: Iterable[PodSummary] = ()
 ) -> list[Candidate]:
     """Return all candidates in the order of their release. Release only the first one that is due, and plan again.
 
     Args:
-        view: The cluster.
+        usage: The cluster and the current time.
         protection: Decides which nodes must stay on.
         settings: The operator's timeouts.
-        now: The current time.
-        seen_pods: Pods that have run since the last plan. Those that are no longer in the view restart the timer.
+        seen_pods: Pods that have run since the last plan. Those that are gone and needed the machine restart its timer.
     """
-    usage, seen_pods = Usage(view, now), list(seen_pods)
+    view, now, seen_pods = usage.view, usage.now, list(seen_pods)
     candidates = []
     for slot in view.all(Node):
         group = view.group_of(slot)
         for claim in view.claims_of(slot):
             if group is not None and not slot.deleting and is_candidate(claim, group):
-                evicted, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
-                candidates.append(
-                    Candidate(slot, group, claim, evicted, usage.find_blocking_pods(slot, evicted), since)
-                )
+                pods, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
+                evicted = [pod for pod in pods if not is_instance_manager(pod)]
+                candidates.append(Candidate(slot, group, claim, evicted, *_sort_out(usage, slot, claim, pods), since))
     # The last ones stay on for `minSize`: the cheapest, and then the oldest. A wasted boot must not replace them.
     candidates.sort(key=lambda entry: (hourly_rate(entry.slot), entry.claim.status.ready_at or now, key_of(entry.slot)))
     candidates.reverse()
@@ -162,17 +202,17 @@ def plan_releases(
     plan = []
     for candidate in candidates:
         pool = candidate.group.namespace, candidate.group.name
-        blocker, until = "", None
-        if not candidate.blocking_pods:
+        blockers = _find_blockers(view, candidate, sizes[pool], protection, now)
+        if candidate.is_free:
             blockers = chain(
-                _find_blockers(view, candidate, sizes[pool], protection, now),
+                blockers,
                 _frequent_boots(candidate, settings, now),
                 _waiting_pods(view, candidate, settings, now) if now >= candidate.due_at else (),
                 _earlier_releases(view, candidate, now) if now >= candidate.due_at else (),
             )
-            blocker, until = next(blockers, ("", None))
-            if not blocker:
-                sizes[pool] -= 1
+        blocker, until = next(blockers, ("", None))
+        if candidate.is_free and not blocker:
+            sizes[pool] -= 1
         plan.append(replace(candidate, blocker=blocker, blocked_until=until))
     # Of the machines that are due, the empty ones are released first, so that no pod is moved twice.
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
@@ -180,6 +220,21 @@ def plan_releases(
 
 def _timeout(group: Group) -> timedelta:
     return (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout
+
+
+def _sort_out(
+    usage: Usage, slot: Node, claim: NodeClaim, pods: Sequence[PodSummary]
+) -> tuple[list[BlockingPod], list[BlockingPod]]:
+    """Return `Candidate.blocking_pods` and `Candidate.stray_tasks` for these pods."""
+    entries = usage.find_blocking_pods(slot, pods)
+    stray = usage.find_fitting(slot, [e.pod for e in entries if e.pod.is_task and not _has_waited(e.pod, claim)])
+    return [e for e in entries if e.pod.uid not in stray], [e for e in entries if e.pod.uid in stray]
+
+
+def _has_waited(pod: PodSummary, claim: NodeClaim) -> bool:
+    """Return whether the machine was woken for this very pod, so that no other node had room for it then."""
+    created_at, ready_at = pod.metadata.creation_timestamp, claim.status.ready_at
+    return bool(created_at and ready_at and created_at < ready_at) and template_key(pod) in templates_of(claim)
 
 
 def _idle_since(usage: Usage, slot: Node, claim: NodeClaim, seen_pods: Sequence[PodSummary]) -> datetime:
@@ -194,7 +249,7 @@ def _idle_since(usage: Usage, slot: Node, claim: NodeClaim, seen_pods: Sequence[
     past = [(pod, now) for pod in seen_pods if pod.state.node_name == node_name and pod.uid not in running]
     past += [(pod, pod.state.ended_at) for pod in usage.view.pods_on(node_name) if pod.state.ended_at is not None]
     for pod, ended_at in past:
-        if since < ended_at <= now and is_workload(pod) and usage.find_blocking_pods(slot, [pod]):
+        if since < ended_at <= now and is_workload(pod) and _sort_out(usage, slot, claim, [pod])[0]:
             since = ended_at
     return since
 
@@ -248,7 +303,12 @@ def _waiting_pods(
         return
     room = current_rooms([node], view.pods_on(node.name))[node.name]
     for pod in view.pods_on(""):
-        if pod.state.unschedulable_since is None or pod.deleting or not is_workload(pod):
+        if (
+            not pod.state.unschedulable_since
+            or pod.deleting
+            or not is_workload(pod)
+            or is_ignored(pod, candidate.group)
+        ):
             continue
         if pod.state.nominated_node == node.name or (now < until and not why_unfit(view.storage.needs_of(pod), room)):
             yield f"pending pod {pod.key} may be about to use it", until

@@ -32,6 +32,7 @@ from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
 _ALREADY_ON: Final = Rejection(
     RejectionCause.ALREADY_ON, "is already on, but the scheduler has not placed the pod there"
 )
+_IGNORED: Final = Rejection(RejectionCause.IGNORED, "is in a pool that ignores the pod")
 _MISCONFIGURED: Final = "has an invalid slot"
 _OBSTACLE_TEXTS: Final = {
     ObstacleKind.CLAIMED: "is shutting down",
@@ -173,7 +175,7 @@ class WakePlanner:
 
     def explain(self, pod: PodSummary) -> PodVerdict:
         """Return the verdict for one pod. It takes the other pending pods into account."""
-        if reason := self._trigger.why_ignored(pod):
+        if reason := self._why_ignored(pod):
             return PodVerdict(f"it wakes no machine, because {reason}")
         if not self._pools:
             return PodVerdict("it wakes no machine, because no pool has spec.wakeOnDemand")
@@ -203,6 +205,14 @@ class WakePlanner:
         claims = (claim for slot in slots if self._name(slot) not in used for claim in self._view.claims_of(slot))
         plan.cancels += [claim for claim in claims if _can_cancel(claim)][:surplus]
 
+    def _why_ignored(self, pod: PodSummary) -> str:
+        if reason := self._trigger.why_ignored(pod):
+            return reason
+        if is_ignored(pod, None):
+            return "it is a helper that exists only for its node"
+        is_listed = self._pools and all(is_ignored(pod, group) for group in self._pools)
+        return "it matches wakeOnDemand.ignorePods" if is_listed else ""
+
     def _is_in_scope(self, pod: PodSummary) -> bool:
         """Return whether wake on demand is responsible for the pod, and not only Cluster Autoscaler."""
         return pod.key in self._choice.pinned or any(not group.uses_cluster_autoscaler for group in self._pools)
@@ -229,7 +239,7 @@ class WakePlanner:
     @cached_property
     def _pending(self) -> list[PendingPod]:
         pods = self._view.pods_on("") if self._pools else ()
-        return [self._pending_pod(pod) for pod in pods if not self._trigger.why_ignored(pod)]
+        return [self._pending_pod(pod) for pod in pods if not self._why_ignored(pod)]
 
     @cached_property
     def _backed_off(self) -> dict[str, WakeRecord]:
@@ -242,7 +252,9 @@ class WakePlanner:
 
     def _pending_pod(self, pod: PodSummary) -> PendingPod:
         reasons = ((name, record.why_excluded(pod, self._now)) for name, record in self._backed_off.items())
-        return PendingPod(pod, self._view.storage.needs_of(pod), {name: why for name, why in reasons if why})
+        ignoring = (slot for group in self._pools if is_ignored(pod, group) for slot in self._view.slots_of(group))
+        excluded = {name: why for name, why in reasons if why} | {self._name(slot): _IGNORED for slot in ignoring}
+        return PendingPod(pod, self._view.storage.needs_of(pod), excluded)
 
     @cached_property
     def _choice(self) -> Choice:

@@ -1,18 +1,20 @@
-"""Decides which pods need the machine that they run on.
+"""Decides which pods need the machine that they run on, and how a user can change that.
 
-A pod needs its machine unless it is certain that the pod can be moved. See docs/design/wake-on-demand.md.
+`Usage._verdicts` is the table in docs/guides/wake-on-demand.md.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from datetime import UTC, datetime, timedelta
+from enum import Enum, auto
 from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
-from homelab_api.core import CoreNode
+from homelab_api.core import CoreNode, Taint
 from homelab_api.core.policy import PodDisruptionBudget
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.demand.cluster import key_of
@@ -21,28 +23,54 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
+from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.selectors import Term
+    from homelab_autoscaler.demand.trigger import Trigger
 
 _MIN_STAY: Final = timedelta(hours=1)
 """Pods are not moved to a machine whose claim expires sooner than this."""
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
+_CORDON_TAINTS: Final = tuple(
+    Taint(key=key, effect="NoSchedule") for key in (names.TAINT_DRAINING, names.TAINT_UNSCHEDULABLE)
+)
+_ANNOTATE: Final = f"annotate the pod with {names.ANNOTATION_SAFE_TO_EVICT}=true"
+_IGNORE: Final = "add the pod to wakeOnDemand.ignorePods of the pool"
+_SCALE_TO_ZERO: Final = "scale its workload to zero while it is unused"
 
 
 class BlockingPod(NamedTuple):
-    """A pod that needs its machine. `reason` continues a sentence about the pod, such as "has no controller"."""
+    """A pod that needs its machine.
+
+    Attributes:
+        pod: The pod.
+        reason: The rest of a sentence about the pod, such as "has no controller".
+        fix: What a user can do about that, as an imperative.
+    """
 
     pod: PodSummary
     reason: str
+    fix: str
+
+    def describe(self) -> str:
+        """Return the reason and the fix. Everything that shows why a pod keeps a machine on uses this text."""
+        return f"Pod {self.pod.key} {self.reason}. Fix: {self.fix}."
+
+
+class _Eviction(Enum):
+    """The verdicts for a pod that may be evicted."""
+
+    ALWAYS = auto()
+    IF_IT_FITS_ELSEWHERE = auto()
 
 
 def is_workload(pod: PodSummary) -> bool:
@@ -59,9 +87,10 @@ def is_lasting(claim: NodeClaim, now: datetime) -> bool:
 class Usage:
     """Determines which pods need their machines, for one view of the cluster."""
 
-    def __init__(self, view: ClusterView, now: datetime) -> None:
+    def __init__(self, view: ClusterView, trigger: Trigger, now: datetime) -> None:
         self.view = view
         self.now = now
+        self._priority_cutoff = trigger.priority_cutoff
 
     def pods_to_evict(self, slot: Node) -> list[PodSummary]:
         """Return the pods that a drain of the slot's machine would evict."""
@@ -69,23 +98,50 @@ class Usage:
         return [pod for pod in pods if is_workload(pod) and not pod.ended and not pod.deleting]
 
     def find_blocking_pods(self, slot: Node, pods: Iterable[PodSummary]) -> list[BlockingPod]:
-        """Return those of the pods that cannot be moved off the slot's machine together, oldest first."""
+        """Return those of the pods that need the slot's machine if they are evicted together, oldest first."""
         pods = list(pods)
+        evictions = Counter(budget.uid for pod in pods for budget in self._budgets_of(pod))
         releases = self._releases_before(slot) if pods else []
-        budgets = {pod.uid: self._budgets_of(pod) for pod in pods}
-        evictions = Counter(budget.uid for entries in budgets.values() for budget in entries)
-        blocking_pods, evictable = [], []
-        for pod in pods:
-            reason = _why_not_evictable(pod) or _why_budget_blocks(budgets[pod.uid], evictions)
-            if not reason and any(record.is_replaced_by(pod, self.now) for record in releases):
-                reason = "came back after the last attempt to move it"
-            if reason:
-                blocking_pods.append(BlockingPod(pod, reason))
-            else:
-                evictable.append(pod)
-        if evictable:
-            blocking_pods += self._find_unplaced(evictable, slot.spec.kubernetes_node_name)
+        verdicts = [(pod, next(filter(None, self._verdicts(pod, slot, evictions, releases)))) for pod in pods]
+        blocking_pods = [verdict for _, verdict in verdicts if isinstance(verdict, BlockingPod)]
+        if moving := [pod for pod, verdict in verdicts if verdict is _Eviction.IF_IT_FITS_ELSEWHERE]:
+            blocking_pods += self._find_unplaced(moving, slot.spec.kubernetes_node_name)
         return sorted(blocking_pods, key=lambda entry: (entry.pod.metadata.creation_timestamp or _NEVER, entry.pod.key))
+
+    def find_fitting(self, slot: Node, pods: Sequence[PodSummary]) -> set[str]:
+        """Return the UIDs of those pods that fit together on other nodes that stay on, even if they cannot be moved."""
+        unplaced = self._find_unplaced(pods, slot.spec.kubernetes_node_name) if pods else ()
+        return {pod.uid for pod in pods} - {entry.pod.uid for entry in unplaced}
+
+    def _verdicts(
+        self, pod: PodSummary, slot: Node, evictions: Counter[str], releases: Sequence[MovedPods]
+    ) -> Iterator[BlockingPod | _Eviction | None]:
+        """Yield the verdict of each rule, or None if it does not match. The first verdict decides.
+
+        `evictions` counts the pods of each PodDisruptionBudget that leave together with this pod.
+        """
+        safe_to_evict, budgets = pod.metadata.annotations.get(names.ANNOTATION_SAFE_TO_EVICT), self._budgets_of(pod)
+        if safe_to_evict == "false":
+            fix = f"remove the annotation, or {_SCALE_TO_ZERO}"
+            yield BlockingPod(pod, "has the annotation safe-to-evict: false", fix)
+        yield _check_stuck(pod, self._releases.get(key_of(slot)), self.now)
+        if is_instance_manager(pod):
+            yield _Eviction.ALWAYS  # Only a drain can find out whether Longhorn removes its budget.
+        yield _check_budgets(pod, budgets, evictions)
+        if is_ignored(pod, self.view.group_of(slot)):
+            if budgets:  # The drain leaves an ignored pod alone if it comes back, which would bypass the budget.
+                yield _check_return(
+                    pod, [entry for entry in releases if entry.is_near(pod.state.scheduled_at)], self.now
+                )
+            yield _Eviction.ALWAYS
+        yield _check_return(pod, releases, self.now)
+        if safe_to_evict != "true":
+            yield _check_local_data(pod)
+        if pod.state.priority < self._priority_cutoff:
+            yield _Eviction.ALWAYS
+        if safe_to_evict != "true":
+            yield _check_replacement(pod)
+        yield _Eviction.IF_IT_FITS_ELSEWHERE
 
     def _releases_before(self, slot: Node) -> list[MovedPods]:
         """Return the records of the releases whose pods were not meant to end up on this machine.
@@ -113,11 +169,17 @@ class Usage:
             if (room := next(fitting, None)) is not None:
                 rooms[room.name] = room.with_pods([needs])
             elif needs.problem:
-                yield BlockingPod(pod, f"cannot be moved ({needs.problem})")
+                yield BlockingPod(pod, f"cannot be moved ({needs.problem})", "correct or delete the pod")
             elif needs.unmodelled:
-                yield BlockingPod(pod, f"has {needs.unmodelled}, which the operator cannot check on other nodes")
+                yield BlockingPod(
+                    pod,
+                    f"has {needs.unmodelled}, which the operator cannot check on other nodes",
+                    f"{_SCALE_TO_ZERO}, or {_IGNORE}",
+                )
             else:
-                yield BlockingPod(pod, "fits on no other ready node")
+                yield BlockingPod(
+                    pod, "fits on no other node that stays on", f"{_SCALE_TO_ZERO}, or make room on such a node"
+                )
 
     @cached_property
     def _destinations(self) -> dict[str, Room]:
@@ -152,27 +214,62 @@ class Usage:
         return budgets
 
 
-def _why_not_evictable(pod: PodSummary) -> str:
-    safe_to_evict = pod.metadata.annotations.get(names.ANNOTATION_SAFE_TO_EVICT)
-    if safe_to_evict == "false":
-        return "has the annotation safe-to-evict: false"
-    if not pod.controller_kind:
-        return "has no controller"
-    if pod.controller_kind == "Job":
-        return "belongs to a running Job"
-    if pod.state.runs_to_completion:
-        return "runs to completion"
-    if pod.state.local_volume and safe_to_evict != "true":
-        return f'has local data in volume "{pod.state.local_volume}"'
-    return ""
+def _check_stuck(pod: PodSummary, record: MovedPods | None, now: datetime) -> BlockingPod | None:
+    if record is None or not record.is_stuck(pod, now):
+        return None
+    until = f"so the next attempt is at {format_time(record.retry_at)}"
+    if is_instance_manager(pod):
+        reason = f"was still protected by Longhorn's PodDisruptionBudget in the last drain, {until}"
+        return BlockingPod(pod, reason, "in Longhorn, disable scheduling on this node and evict its replicas")
+    fix = "find out what denies its eviction with kubectl drain --dry-run=server"
+    return BlockingPod(pod, f"did not leave in the last drain, {until}", fix)
 
 
-def _why_budget_blocks(budgets: Sequence[PodDisruptionBudget], evictions: Counter[str]) -> str:
+def _check_budgets(
+    pod: PodSummary, budgets: Sequence[PodDisruptionBudget], evictions: Counter[str]
+) -> BlockingPod | None:
     if len(budgets) > 1:
-        return "has several PodDisruptionBudgets, so it cannot be evicted"
+        reason = "has several PodDisruptionBudgets, so it cannot be evicted"
+        return BlockingPod(pod, reason, "change their selectors so that only one matches the pod")
     if budgets and evictions[budgets[0].uid] > budgets[0].evictions_allowed:
-        return f'is protected by PodDisruptionBudget "{budgets[0].name}"'
-    return ""
+        reason = f'is protected by PodDisruptionBudget "{budgets[0].name}"'
+        return BlockingPod(pod, reason, "run a second replica on another node, or relax the PodDisruptionBudget")
+    return None
+
+
+def _check_return(pod: PodSummary, releases: Sequence[MovedPods], now: datetime) -> BlockingPod | None:
+    """Check whether the pod's replacement would be, or has been, placed on the machine again."""
+    tolerating = [next((t for t in pod.needs.tolerations if t.tolerates(taint)), None) for taint in _CORDON_TAINTS]
+    if tolerating[0] is not None and all(tolerating):
+        toleration = f'for the key "{tolerating[0].key}"' if tolerating[0].key else '"operator: Exists" without a key'
+        reason = f"would come back to the cordoned node, because of its toleration {toleration}"
+        return BlockingPod(pod, reason, "narrow that toleration to the taints that the pod needs")
+    if any(record.is_replaced_by(pod, now) for record in releases):
+        fix = f"remove what ties it to this node, such as spec.nodeName, or {_IGNORE}"
+        return BlockingPod(pod, "came back after the last attempt to move it", fix)
+    return None
+
+
+def _check_local_data(pod: PodSummary) -> BlockingPod | None:
+    if pod.state.host_path:
+        reason = f'has the hostPath volume "{pod.state.host_path}"'
+        return BlockingPod(pod, reason, f"if it can run without the files of this node, {_ANNOTATE}")
+    # A Deployment loses its emptyDir volumes at every rollout. Only its ReplicaSets set this label.
+    is_in_deployment = pod.controller_kind == "ReplicaSet" and "pod-template-hash" in pod.metadata.labels
+    if pod.state.empty_dir and not is_in_deployment:
+        reason = f'has data in the emptyDir volume "{pod.state.empty_dir}"'
+        return BlockingPod(pod, reason, f"if that data may be lost, {_ANNOTATE}")
+    return None
+
+
+def _check_replacement(pod: PodSummary) -> BlockingPod | None:
+    """Check whether a new pod would continue the pod's work."""
+    if not pod.controller_kind:
+        return BlockingPod(pod, "has no controller", f"delete it when it is no longer needed, or {_ANNOTATE}")
+    if pod.is_task:
+        reason = "belongs to a running Job" if pod.controller_kind == "Job" else "runs to completion"
+        return BlockingPod(pod, reason, f"wait until it ends, or if it may be interrupted, {_ANNOTATE}")
+    return None
 
 
 def _size(needs: Needs) -> tuple[int, int, int]:

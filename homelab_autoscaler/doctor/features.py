@@ -7,11 +7,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.control_plane import control_plane_marker
-from homelab_api.v2alpha1 import UpsState
+from homelab_api.v2alpha1 import ClaimCondition, UpsState
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.doctor.conditions import condition_findings
 from homelab_autoscaler.doctor.finding import DoctorCheck
+from homelab_autoscaler.views.text import sentence
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def check_wake_on_demand(state: DoctorState) -> Iterator[Finding]:
-    """Check that the operator can watch pods, and knows the size of each machine."""
+    """Check that the operator can watch pods and knows each machine's size, and that no stray pod keeps one on."""
     check = DoctorCheck.WAKE_ON_DEMAND
     groups = [group for group in state.groups if group.spec.wake_on_demand]
     problems = condition_findings(state, check)
@@ -37,9 +39,20 @@ def check_wake_on_demand(state: DoctorState) -> Iterator[Finding]:
                     "so that the operator remembers its node."
                 )
                 problems.append(check.warning(message, state.name_of(slot), fix=fix))
+    problems += _check_stray_pods(state)
     yield from problems
     if groups and not problems:
         yield check.passed(f"The size of each machine is known in {len(groups)} pool(s) with wake on demand.")
+
+
+def _check_stray_pods(state: DoctorState) -> Iterator[Finding]:
+    slots = {(slot.namespace, slot.name): slot for slot in state.slots}
+    for claim in state.claims:
+        slot, idle = slots.get((claim.namespace, claim.slot_name)), claim.condition(ClaimCondition.IDLE)
+        if slot and idle and claim.wants_machine and claim.status.stray_pod:
+            message = f"Only pods that did not wake the machine keep it on. {sentence(sanitize_message(idle.message))}"
+            fix = f"Apply the fix for each pod. To keep the machine on, run `homelab-autoscaler claim {slot.name}`."
+            yield DoctorCheck.WAKE_ON_DEMAND.warning(message, state.name_of(slot), fix=fix)
 
 
 def check_ups(state: DoctorState) -> Iterator[Finding]:

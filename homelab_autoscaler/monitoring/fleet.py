@@ -325,6 +325,16 @@ def _wake_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterato
         ),
     )
     yield _gauge(
+        "slot_stray_pod_since_timestamp_seconds",
+        "Since when a machine has been kept on only by pods that did not wake it. `stray_pod` is the oldest of them",
+        ("group", "slot", "stray_pod"),
+        (
+            ((*slot_labels, stray.name), stray.since.timestamp())
+            for slot_labels, slot in slots
+            if (claim := claims.get((slot.namespace, slot.name))) and (stray := claim.status.stray_pod) and stray.since
+        ),
+    )
+    yield _gauge(
         "slot_off_since_timestamp_seconds",
         "Since when a machine in a pool with maintenance wake has been off",
         ("group", "slot"),

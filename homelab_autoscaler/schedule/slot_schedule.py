@@ -126,6 +126,24 @@ class SlotSchedules:
             return None
         return schedule_request(schedule, snapshot)
 
+    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
+        """Return why a schedule releases this claim, or a new one for None. An invalid schedule releases nothing."""
+        if claim is not None and has_lost_schedule(claim, snapshot.schedules):
+            return "its schedule no longer exists"
+        for deleted in snapshot.schedules:
+            if deleted.deleting and claim is not None and was_created_for(claim, deleted):
+                return f'schedule "{deleted.name}" is being deleted'
+        schedule = effective_schedule(snapshot.schedules)
+        if schedule is None:
+            return ""
+        state = self._states.get(schedule, snapshot.now)
+        is_waiting_for_answer = state.awaits_first_answer and claim is not None and is_started(claim)
+        is_closed = not state.enabled or (
+            state.calendar is not None and not state.in_window and not is_waiting_for_answer
+        )
+        is_exempt = claim is not None and ignores_schedule(claim)
+        return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
+
     def next_change_at(self, schedules: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
         """Return when the window next opens or closes, or None if it never does.
 
@@ -148,7 +166,6 @@ class CachedScheduleLookup:
 
     def __init__(self, lister: Lister[ScheduledMachine], states: ScheduleStateCache, clock: Clock) -> None:
         self._lister = lister
-        self._states = states
         self._slot_schedules = SlotSchedules(states)
         self._clock = clock
 
@@ -165,22 +182,8 @@ class CachedScheduleLookup:
         return self._slot_schedules.due_request(snapshot)
 
     def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
-        """Return why a schedule releases this claim, or a new one for None. An invalid schedule releases nothing."""
-        if claim is not None and has_lost_schedule(claim, snapshot.schedules):
-            return "its schedule no longer exists"
-        for deleted in snapshot.schedules:
-            if deleted.deleting and claim is not None and was_created_for(claim, deleted):
-                return f'schedule "{deleted.name}" is being deleted'
-        schedule = effective_schedule(snapshot.schedules)
-        if schedule is None:
-            return ""
-        state = self._states.get(schedule, snapshot.now)
-        is_waiting_for_answer = state.awaits_first_answer and claim is not None and is_started(claim)
-        is_closed = not state.enabled or (
-            state.calendar is not None and not state.in_window and not is_waiting_for_answer
-        )
-        is_exempt = claim is not None and ignores_schedule(claim)
-        return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
+        """Return why a schedule releases this claim, or a new one for None."""
+        return self._slot_schedules.objection_to(snapshot, claim)
 
 
 def schedule_request(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> ClaimRequest:

@@ -2,6 +2,7 @@
 
 If such a workload gets a new pod on the same machine, or on one that was requested afterwards, the expectation was
 wrong. That pod then keeps its machine on, so that the release and the wake do not repeat after every idle timeout.
+If a release is given up, the annotation records the workloads that did not leave instead.
 """
 
 from __future__ import annotations
@@ -28,20 +29,24 @@ _MAX_UID_LENGTH: Final = 36
 _REPLACEMENT_WINDOW: Final = timedelta(minutes=10)
 """A pod that is created this soon after the release counts as a replacement. A StatefulSet waits for the old pod."""
 _KEEP_ON_DURATION: Final = timedelta(hours=24)
-"""How long a pod that came back keeps the machine on. After that, the operator tries to move it again."""
+"""How long a pod that came back or did not leave keeps the machine on."""
 
 
 @dataclass(frozen=True, slots=True)
 class MovedPods:
-    """The time of a release, and the UIDs of the controllers of the pods that it evicted."""
+    """The time of a release, and the UIDs of the controllers of the pods that it evicted.
+
+    With `stuck`, it is the time at which the release was given up, and the pods are those that did not leave.
+    """
 
     at: datetime
     owner_uids: tuple[str, ...]
+    stuck: bool = False
 
     @classmethod
-    def of(cls, pods: Iterable[KubeObject], now: datetime) -> MovedPods:
-        """Return the record for pods that are about to be evicted."""
-        return cls(now.replace(microsecond=0), tuple(sorted(set(map(_owner_uid, pods))))[:_MAX_OWNERS])
+    def of(cls, pods: Iterable[KubeObject], now: datetime, *, stuck: bool = False) -> MovedPods:
+        """Return the record for pods that are about to be evicted, or that are stuck."""
+        return cls(now.replace(microsecond=0), tuple(sorted(set(map(_owner_uid, pods))))[:_MAX_OWNERS], stuck)
 
     @classmethod
     def read(cls, slot: Node) -> MovedPods | None:
@@ -53,19 +58,33 @@ class MovedPods:
         if not isinstance(body, dict) or not isinstance(owners := body.get("owners"), list):
             return None
         at = annotation_values.read_time(body.get("at"))
-        return cls(at, tuple(uid for uid in owners if isinstance(uid, str))) if at else None
+        return cls(at, tuple(uid for uid in owners if isinstance(uid, str)), body.get("stuck") is True) if at else None
 
     def serialize(self) -> str:
         """Return the annotation value."""
-        return json.dumps({"at": format_time(self.at), "owners": self.owner_uids})
+        return json.dumps({"at": format_time(self.at), "owners": self.owner_uids, "stuck": self.stuck})
+
+    @property
+    def retry_at(self) -> datetime:
+        """When the operator tries again to move the pods."""
+        return self.at + _KEEP_ON_DURATION
 
     def is_replaced_by(self, pod: KubeObject, now: datetime) -> bool:
         """Return whether the pod replaces one that the release evicted within the last day."""
         created_at = pod.metadata.creation_timestamp
-        is_replacement = created_at is not None and self.at <= created_at <= self.at + _REPLACEMENT_WINDOW
-        return is_replacement and now < self.at + _KEEP_ON_DURATION and _owner_uid(pod) in self.owner_uids
+        return self._lists(pod, now) and created_at is not None and created_at >= self.at and self.is_near(created_at)
+
+    def is_stuck(self, pod: KubeObject, now: datetime) -> bool:
+        """Return whether a release was given up because of the pod within the last day."""
+        return self.stuck and self._lists(pod, now) and self.is_near(pod.metadata.creation_timestamp)
+
+    def is_near(self, at: datetime | None) -> bool:
+        """Return whether a time is before the release or soon after it, and so not part of a later boot."""
+        return at is not None and at <= self.at + _REPLACEMENT_WINDOW
+
+    def _lists(self, pod: KubeObject, now: datetime) -> bool:
+        return now < self.retry_at and _owner_uid(pod) in self.owner_uids
 
 
 def _owner_uid(pod: KubeObject) -> str:
-    owner = pod.metadata.controller_owner()
-    return owner.uid[:_MAX_UID_LENGTH] if owner else ""
+    return (pod.metadata.controller_owner() or pod).uid[:_MAX_UID_LENGTH]

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
 from homelab_autoscaler.demand.backoff import WakeRecord
-from homelab_autoscaler.demand.idle import NEEDED_BY_PODS, is_released_when_idle, release_due_at
+from homelab_autoscaler.demand.idle import is_released_when_idle, release_due_at
 from homelab_autoscaler.views.models import IdleReport, WakeOnDemandReport
 
 if TYPE_CHECKING:
@@ -23,8 +23,7 @@ def idle_report(claim: NodeClaim | None, group: Group | None) -> IdleReport | No
     release_at, condition = release_due_at(claim, group), claim.condition(ClaimCondition.IDLE)
     if condition is None or release_at:
         return IdleReport(release_at, None)
-    prefix = "it is needed because " if condition.reason == NEEDED_BY_PODS else ""
-    return IdleReport(None, prefix + sanitize_message(condition.message))
+    return IdleReport(None, sanitize_message(condition.message))
 
 
 def wake_on_demand_report(group: Group | None) -> WakeOnDemandReport | None:

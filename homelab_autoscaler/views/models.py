@@ -131,7 +131,7 @@ class IdleReport(JsonView):
     release_at: datetime | None
     """Null unless the machine is idle and nothing else keeps it on."""
     kept_on_by: str | None
-    """The first pods that need the machine and why, or what else keeps it on."""
+    """The first pods that need the machine, each with the reason and the fix, or what else keeps it on."""
 
 
 @dataclass(frozen=True, slots=True)

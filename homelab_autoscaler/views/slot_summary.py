@@ -142,10 +142,10 @@ def summarize_slot(
 def _idle_note(idle: IdleReport | None) -> str:
     if idle is None:
         return ""
-    # The operator separates the pods with semicolons. `explain` shows all of them.
-    return (
-        f"idle, released {_format_time(idle.release_at)}" if idle.release_at else (idle.kept_on_by or "").split(";")[0]
-    )
+    if idle.release_at:
+        return f"idle, released {_format_time(idle.release_at)}"
+    first = (idle.kept_on_by or "").partition(". ")[0]  # `explain` shows the fix and the other pods.
+    return first[:1].lower() + first[1:]
 
 
 def _maintenance_note(maintenance: MaintenanceReport | None) -> str:

@@ -117,6 +117,13 @@ CASES = {
         {UPS_SERIES("Recovering"): "1 1 stale", UPS_SERIES("Mains"): "_ _ 1x90"},
     ),
     "WakeOnDemandNotReady": pool_case("WakeOnDemandReady", 5, 'status="False"', 'status="True"'),
+    "KeptOnByStrayPod": manager_case(
+        'homelab_autoscaler_slot_stray_pod_since_timestamp_seconds{group="pool",slot="m",stray_pod="lab/db"}',
+        60,
+        {**MACHINE, "stray_pod": "lab/db"},
+        f"{3570 - DAY}x90",
+        "0x90",
+    ),
     "UpsBlocked": pool_case("UpsBlocked", 0, 'status="True"', 'status="False"'),
     "UpsUnreachable": pool_case("UpsUnreachable", 5, 'status="True"', 'status="False"'),
     "MassFailure": pool_case("MassFailure", 0, 'status="True"', 'status="False"'),

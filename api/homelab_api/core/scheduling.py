@@ -47,11 +47,17 @@ class EmptyDir(KubeModel):
     medium: str = ""
 
 
+class HostPath(KubeModel):
+    """A file or directory of the node."""
+
+    path: str = ""
+
+
 class SchedulingVolume(PodVolume):
     """A pod volume, with the sources that hold local data or that the scheduler checks for conflicts."""
 
     empty_dir: EmptyDir | None = None
-    host_path: Present | None = None
+    host_path: HostPath | None = None
     aws_elastic_block_store: Present | None = None
     gce_persistent_disk: Present | None = None
     iscsi: Present | None = None

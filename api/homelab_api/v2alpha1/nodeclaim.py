@@ -116,6 +116,15 @@ class NodeClaimSpec(Spec):
     """
 
 
+class StrayPod(KubeModel):
+    """A pod that keeps a machine on although it did not wake it."""
+
+    name: Annotated[str, Bounds(max_length=317)] = ""
+    """`namespace/name` of the oldest such pod. The `Idle` condition has the reason and the fix."""
+    since: Time | None = None
+    """Since when only such pods have kept the machine on."""
+
+
 class NodeClaimStatus(KubeModel):
     """Observed state of a claim."""
 
@@ -149,6 +158,8 @@ class NodeClaimStatus(KubeModel):
     """When the claim ended."""
     energy: ClaimEnergy | None = None
     """Energy used for the claim. Set when the claim ends. Absent if the claim never had the machine."""
+    stray_pod: StrayPod | None = None
+    """Set while wake on demand keeps the machine on only for pods that did not wake it."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the claim."""
     observed_generation: int | None = None

@@ -259,6 +259,115 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number
                         with a unit, such as 90s or 12m10s'''
                     default: 10m0s
+                  ignorePods:
+                    description: 'Pods that wake no machine of the pool and keep none on. They are evicted even
+                      if they have local data.
+
+
+                      A PodDisruptionBudget and the annotation `cluster-autoscaler.kubernetes.io/safe-to-evict:
+                      "false"` still apply.'
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        namespace:
+                          description: The namespace of the pods. By default, all namespaces.
+                          type: string
+                          maxLength: 63
+                          minLength: 1
+                          x-kubernetes-validations:
+                          - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
+                            message: 'not a valid name: use lower-case letters, digits and dashes, with a letter
+                              or digit at each end'
+                            messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                              digits and dashes, with a letter or digit at each end'''
+                        labelSelector:
+                          description: The labels of the pods. By default, all pods of the namespace.
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels that the pod must have.
+                              type: object
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                x-kubernetes-validations:
+                                - rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
+                                  message: 'not a valid label value: use letters, digits, dashes, dots and underscores,
+                                    with a letter or digit at each end'
+                                  messageExpression: '''"'' + self + ''" is not a valid label value: use letters,
+                                    digits, dashes, dots and underscores, with a letter or digit at each end'''
+                              maxProperties: 8
+                              x-kubernetes-validations:
+                              - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                  && key.matches('^([^/]{1,253}/)?[^/]*$'))
+                                message: keys must be NAME or DOMAIN/NAME, such as example.com/rack
+                                messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'')
+                                  && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use
+                                  NAME or DOMAIN/NAME, such as example.com/rack'''
+                            matchExpressions:
+                              description: Further conditions on the pod's labels.
+                              type: array
+                              items:
+                                type: object
+                                properties:
+                                  key:
+                                    description: The key of the label.
+                                    type: string
+                                    maxLength: 316
+                                    minLength: 1
+                                    x-kubernetes-validations:
+                                    - rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                        && self.matches('^([^/]{1,253}/)?[^/]*$')
+                                      message: 'not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'
+                                      messageExpression: '''"'' + self + ''" is not a valid key: use NAME or DOMAIN/NAME,
+                                        such as example.com/gpu'''
+                                  operator:
+                                    description: How the label is compared with `values`.
+                                    type: string
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                  values:
+                                    description: The values for `In` and `NotIn`.
+                                    type: array
+                                    items:
+                                      type: string
+                                      maxLength: 63
+                                      x-kubernetes-validations:
+                                      - rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
+                                        message: 'not a valid label value: use letters, digits, dashes, dots and
+                                          underscores, with a letter or digit at each end'
+                                        messageExpression: '''"'' + self + ''" is not a valid label value: use letters,
+                                          digits, dashes, dots and underscores, with a letter or digit at each end'''
+                                    x-kubernetes-list-type: atomic
+                                    maxItems: 32
+                                required:
+                                - key
+                                - operator
+                                x-kubernetes-validations:
+                                - rule: (self.operator in ['In', 'NotIn']) == (has(self.values) && self.values.size()
+                                    > 0)
+                                  message: 'values does not fit the operator: list values for In and NotIn, and
+                                    none for Exists and DoesNotExist'
+                                  fieldPath: .values
+                              x-kubernetes-list-type: atomic
+                              maxItems: 8
+                          x-kubernetes-validations:
+                          - rule: has(self.matchLabels) && self.matchLabels.size() > 0 || has(self.matchExpressions)
+                              && self.matchExpressions.size() > 0
+                            message: 'an empty selector matches every pod: set matchLabels or matchExpressions,
+                              or remove labelSelector'
+                      x-kubernetes-validations:
+                      - rule: has(self.__namespace__) || has(self.labelSelector) && (has(self.labelSelector.matchLabels)
+                          && self.labelSelector.matchLabels.size() > 0 || has(self.labelSelector.matchExpressions)
+                          && self.labelSelector.matchExpressions.exists(entry, entry.operator in ['In', 'Exists']))
+                        message: 'this entry could match every pod: set namespace, or a labelSelector with matchLabels,
+                          In or Exists'
+                    x-kubernetes-list-type: atomic
+                    maxItems: 32
               ups:
                 description: Power off the machines during a power cut, and bring them back when power returns.
                 type: object

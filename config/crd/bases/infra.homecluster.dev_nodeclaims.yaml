@@ -296,6 +296,20 @@ spec:
                     - measured
                     - declared
                     - mixed
+              strayPod:
+                description: Set while wake on demand keeps the machine on only for pods that did not wake it.
+                type: object
+                properties:
+                  name:
+                    description: '`namespace/name` of the oldest such pod. The `Idle` condition has the reason and
+                      the fix.'
+                    type: string
+                    maxLength: 317
+                  since:
+                    description: Since when only such pods have kept the machine on.
+                    type: string
+                    format: date-time
+                    maxLength: 64
               conditions:
                 description: Conditions of the claim.
                 type: array

@@ -27,6 +27,7 @@ from homelab_autoscaler.cli.init.autoscaling import (
     wake_for,
 )
 from homelab_autoscaler.cli.init.discovery import lookup_slot
+from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.settings import DeviceForm
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.program import as_invoked
@@ -359,8 +360,11 @@ class Init:
 
     def _apply(self, slots: Sequence[Node]) -> bool:
         """Create the slots and their Groups if the user agrees, and wait until the machines are adopted."""
-        for group in filter(None, map(self._find_group, sorted({slot.group for slot in slots}))):
+        groups = list(filter(None, map(self._find_group, sorted({slot.group for slot in slots}))))
+        for group in groups:
             self._terminal.print(describe_power_off(group, has_cluster_autoscaler=self._installation.has_autoscaler))
+        for line in preview_pods(self._installation, groups, slots):
+            self._terminal.print(line)
         question = f"Apply {self._options.file} now?"
         if not (self._terminal.confirm(question, default=True) if self._options.apply is None else self._options.apply):
             return False

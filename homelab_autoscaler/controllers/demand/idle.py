@@ -18,12 +18,12 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
-from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, plan_releases
+from homelab_autoscaler.claim.transitions import is_released_as_unneeded
+from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, may_take_over, needed_by, plan_releases
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
-from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested
 from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import (
@@ -36,9 +36,10 @@ from homelab_autoscaler.runtime import (
     Result,
 )
 from homelab_autoscaler.slot.moved_pods import MovedPods
-from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.cluster import ClusterView
@@ -87,13 +88,16 @@ class IdleReconciler:
         if view is None:
             return self._wait_for_pods()
         self._unsynced_since = None
-        plan = plan_releases(view, deps.protection, deps.settings, now, seen_pods.values())
+        usage = Usage(view, deps.options.wake_trigger, now)
+        plan = plan_releases(usage, deps.protection, deps.settings, seen_pods.values())
         pause = min((deps.clock.monotonic() - started_at) / _MAX_PLANNING_SHARE, deps.settings.retry_interval)
         self._next_plan_at = max(self._next_plan_at, started_at + pause)
-        delays, has_released = [deps.settings.idle_resync], False
+        delays, has_released = [deps.settings.idle_resync, *self._follow_ending_claims(usage)], False
         for candidate in plan:
             try:
-                deps.claim_status.set_idle(candidate.claim, candidate.condition, candidate.idle_since)
+                deps.claim_status.set_idle(
+                    candidate.claim, candidate.condition, candidate.idle_since, candidate.stray_pod(now)
+                )
                 self._sync_scale_down_annotation(candidate, view.node_of(candidate.slot))
                 if candidate.is_due(now) and not has_released:
                     has_released = self._release(view, candidate)
@@ -109,14 +113,47 @@ class IdleReconciler:
                 delays += [(at - now).total_seconds() for at in times if at is not None and at > now]
         return Result(requeue_after=min(delays))
 
+    def _follow_ending_claims(self, usage: Usage) -> Iterator[float]:
+        """Update the claims that are about to expire or have been released. Yield the delays of requeues."""
+        deps = self._deps
+        for slot in usage.view.all(Node):
+            group = usage.view.group_of(slot)
+            for claim in usage.view.claims_of(slot):
+                try:
+                    if _has_expiry(claim, group):  # `explain` shows which pods would take the machine over.
+                        blocking_pods = usage.find_blocking_pods(slot, usage.pods_to_evict(slot))
+                        deps.claim_status.set_idle(claim, needed_by(blocking_pods) if blocking_pods else None)
+                    elif claim.phase is ClaimPhase.READY and is_released_as_unneeded(claim, group):
+                        yield from self._follow_drain(usage, slot, claim)
+                except ApiError as error:
+                    log.info("could not update ending claim", claim=claim.name, error=str(error))
+                    yield deps.settings.retry_interval
+
+    def _follow_drain(self, usage: Usage, slot: Node, claim: NodeClaim) -> Iterator[float]:
+        """Give up a drain that is stuck. The record makes its pods need the machine, so `find_successor` aborts it."""
+        deps, now = self._deps, usage.now
+        yield deps.settings.retry_interval  # No event reports that a pod has outlasted its grace period.
+        if (stuck := find_stuck_drain(usage, slot, claim)) is None:
+            if stuck_since(claim):
+                deps.claim_status.set_idle(claim, None)
+            return
+        deps.claim_status.set_idle(claim, stuck.condition, stuck.since)
+        record = MovedPods.read(slot)
+        if now >= stuck.give_up_at and not (record and record.stuck and record.at >= stuck.give_up_at):
+            self._store(slot, MovedPods.of(stuck.pods, now, stuck=True))
+            log.info("gave up idle release", slot=slot.name, pod=stuck.pods[0].key)
+
+    def _store(self, slot: Node, record: MovedPods) -> None:
+        patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_MOVED_PODS: record.serialize()}})
+
     def _clear_stale_timers(self) -> None:
         """Remove the `Idle` condition where a change of the Group has ended the timer. It must not resume later."""
         deps = self._deps
         for claim in deps.claims.list():
             group = deps.groups.get(claim.spec.request.group, claim.namespace)
-            if claim.wants_machine and not is_candidate(claim, group):
+            if claim.wants_machine and not is_candidate(claim, group) and not _has_expiry(claim, group):
                 with suppress(NotFoundError):
-                    deps.claim_status.clear_idle(claim)
+                    deps.claim_status.set_idle(claim, None)
 
     def _wait_for_pods(self) -> Result:
         deps = self._deps
@@ -129,7 +166,7 @@ class IdleReconciler:
             for claim in deps.claims.list():
                 group = deps.groups.get(claim.spec.request.group, claim.namespace)
                 if is_candidate(claim, group):
-                    deps.claim_status.set_conditions(claim, PODS_UNKNOWN)
+                    deps.claim_status.set_idle(claim, PODS_UNKNOWN)
         return Result(requeue_after=deps.settings.retry_interval)
 
     def _sync_scale_down_annotation(self, candidate: Candidate, node: CoreNode | None) -> None:
@@ -152,32 +189,29 @@ class IdleReconciler:
             | {CoreNode: deps.client.list(CoreNode).items}
         )
         now = deps.clock.now()
-        plan = plan_releases(view, deps.protection, deps.settings, now)
+        plan = plan_releases(Usage(view, deps.options.wake_trigger, now), deps.protection, deps.settings)
         confirmed = next((entry for entry in plan if entry.claim.uid == candidate.claim.uid), None)
         if confirmed is None or not confirmed.is_due(now):
             return False
         if confirmed.evicted:
-            record = MovedPods.of(confirmed.evicted, now).serialize()
-            patch_slot_metadata(deps.client, confirmed.slot, {"annotations": {names.ANNOTATION_MOVED_PODS: record}})
+            self._store(confirmed.slot, MovedPods.of(confirmed.evicted, now))
         deps.claim_factory.release(confirmed.claim, Reason.IDLE)
         log.info("released idle machine", slot=slot.name, claim=confirmed.claim.name)
         return True
 
 
+def _has_expiry(claim: NodeClaim, group: Group | None) -> bool:
+    """Return whether the claim is ready, and wake on demand may take its machine over when it expires."""
+    is_timed = claim.wants_machine and claim.phase is ClaimPhase.READY and claim.spec.expires_at is not None
+    return is_timed and group is not None and group.spec.wake_on_demand is not None and not is_candidate(claim, group)
+
+
 def find_successor(deps: ControllerDependencies, snapshot: SlotSnapshot, /, *, uncached: bool) -> ClaimRequest | None:
     """Request a machine whose claim ends while a pod on it needs it. Otherwise that pod would wake it again."""
-    claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
-    if claim is None or claim.phase is not ClaimPhase.READY or group is None or node is None:
+    if snapshot.group is None or not may_take_over(snapshot, deps.schedules, deps.settings):
         return None
-    if group.spec.wake_on_demand is None and source_of(claim) is not WAKE_ON_DEMAND:
-        return None
-    if snapshot.gate_blocker(node) or is_force_requested(snapshot) or deps.schedules.objection_to(snapshot, None):
-        return None
-    is_on_for_owner = power_on.current_record(snapshot, deps.settings).state is PowerOnState.BY_OWNER
-    requester = "" if is_on_for_owner else _find_requester(deps, snapshot, uncached=uncached)
-    return (
-        ClaimRequest(WAKE_ON_DEMAND, group.spec.max_node_provision_time, requested_by=requester) if requester else None
-    )
+    requester, timeout = _find_requester(deps, snapshot, uncached=uncached), snapshot.group.spec.max_node_provision_time
+    return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester) if requester else None
 
 
 def _find_requester(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool) -> str:
@@ -188,9 +222,10 @@ def _find_requester(deps: ControllerDependencies, snapshot: SlotSnapshot, *, unc
         is_syncing = not uncached and deps.workloads.find_failure() is None
         return "" if is_syncing or deps.evictor.is_empty(snapshot.node_name) else _UNKNOWN_PODS
     try:
-        usage = Usage(_with_current_pods(deps, view, snapshot.node_name) if uncached else view, snapshot.now)
+        view = _with_current_pods(deps, view, snapshot.node_name) if uncached else view
     except IncompleteListError:
         return _UNKNOWN_PODS
+    usage = Usage(view, deps.options.wake_trigger, snapshot.now)
     blocking_pods = usage.find_blocking_pods(snapshot.slot, usage.pods_to_evict(snapshot.slot))
     return blocking_pods[0].pod.requester if blocking_pods else ""
 

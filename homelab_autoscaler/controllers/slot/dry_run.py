@@ -23,6 +23,7 @@ from homelab_autoscaler.controllers.slot.power_on import with_uncached_evidence
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
 from homelab_autoscaler.demand.idle import is_candidate, plan_releases
+from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards import lists
 from homelab_autoscaler.lifecycle.guards.base import (
@@ -193,8 +194,9 @@ class _Prediction:
         deps, now = self._deps, self._snapshot.now
         self._recheck(deps.after_retry_interval(now))  # Pods do not trigger a reconcile of the slot.
         view = deps.workloads.view()
-        for candidate in plan_releases(view, deps.protection, deps.settings, now) if view else ():
-            if candidate.claim.uid == claim.uid and not candidate.blocking_pods and not candidate.blocker:
+        usage = Usage(view, deps.options.wake_trigger, now) if view else None
+        for candidate in plan_releases(usage, deps.protection, deps.settings) if usage else ():
+            if candidate.claim.uid == claim.uid and candidate.is_free:
                 self._release(claim, Reason.IDLE, "no pod needs the machine")
                 if now < candidate.due_at:
                     self._note_delay("the machine has to be idle for wakeOnDemand.idleTimeout", None)

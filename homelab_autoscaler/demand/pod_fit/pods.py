@@ -7,6 +7,7 @@ completely has `needs.problem` set, so it fits nowhere: it wakes no machine, and
 from __future__ import annotations
 
 import hashlib
+import re
 import sys
 from datetime import datetime  # noqa: TC003 - for pydantic
 from functools import lru_cache
@@ -30,6 +31,7 @@ _USED_ANNOTATIONS: Final = (
     names.ANNOTATION_WAKE_POOL,
     names.ANNOTATION_WAKE_SLOT,
 )
+_TIME_ZONE: Final = re.compile(r"/etc/(localtime|timezone)/?|/usr/share/zoneinfo(/[-+\w/]*)?")
 _MAX_TEXT_LENGTH: Final = 512
 _MAX_REQUESTER_LENGTH: Final = 256
 _END_PHASES: Final = frozenset({"Succeeded", "Failed"})
@@ -49,8 +51,9 @@ class PodState(NamedTuple):
         nominated_node: The node on which the scheduler is preempting other pods for this one, or "".
         unschedulable_since: When the scheduler marked the pod Unschedulable. None if it is not marked.
         scheduler_message: The shortened message of that condition.
-        local_volume: The name of a `hostPath` or disk-backed `emptyDir` volume that is not marked as safe, or "".
-        runs_to_completion: Whether the pod is a task, which an eviction would interrupt, and not a service.
+        host_path: The name of a `hostPath` volume, or "". Time zone files and volumes marked as safe do not count.
+        empty_dir: The name of a disk-backed `emptyDir` volume that is not marked as safe, or "".
+        runs_to_completion: Whether its `restartPolicy` is not `Always`.
         ended_at: When the last container of a finished pod ended, if that is known.
         pvc_names: The pod's PersistentVolumeClaims, including those of ephemeral volumes.
         template: A digest that is the same for the replicas of a workload and for the runs of a CronJob.
@@ -66,7 +69,8 @@ class PodState(NamedTuple):
     nominated_node: str = ""
     unschedulable_since: datetime | None = None
     scheduler_message: str = ""
-    local_volume: str = ""
+    host_path: str = ""
+    empty_dir: str = ""
     runs_to_completion: bool = False
     ended_at: datetime | None = None
     pvc_names: tuple[str, ...] = ()
@@ -122,6 +126,11 @@ class PodSummary(_Summary):
         """The kind of the controlling owner, such as "ReplicaSet", or "" if there is none."""
         owner = self.metadata.controller_owner()
         return owner.kind if owner else ""
+
+    @property
+    def is_task(self) -> bool:
+        """Whether the pod runs to completion, so that an eviction would interrupt its work."""
+        return self.state.runs_to_completion or self.controller_kind == "Job"
 
 
 @final
@@ -186,11 +195,7 @@ def _state_of(pod: PodManifest) -> PodState:
     if scheduled and (scheduled.status, scheduled.reason) == ("False", "Unschedulable") and not spec.node_name:
         since, message = scheduled.last_transition_time or pod.metadata.creation_timestamp, scheduled.message
     safe_volumes = {name.strip() for name in pod.metadata.annotations.get(_SAFE_LOCAL_VOLUMES, "").split(",")}
-    local_volumes = (
-        volume.name
-        for volume in spec.volumes
-        if volume.host_path or (volume.empty_dir and volume.empty_dir.medium != "Memory")
-    )
+    volumes = [volume for volume in spec.volumes if volume.name not in safe_volumes]
     statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
     end_times = filter(None, (entry.state.terminated.finished_at for entry in statuses))
     return PodState(
@@ -202,7 +207,8 @@ def _state_of(pod: PodManifest) -> PodState:
         nominated_node=pod.status.nominated_node_name,
         unschedulable_since=since,
         scheduler_message=abbreviate(message, _MAX_TEXT_LENGTH),
-        local_volume=next((name for name in local_volumes if name not in safe_volumes), ""),
+        host_path=next((v.name for v in volumes if v.host_path and not _TIME_ZONE.fullmatch(v.host_path.path)), ""),
+        empty_dir=next((v.name for v in volumes if v.empty_dir and v.empty_dir.medium != "Memory"), ""),
         runs_to_completion=spec.restart_policy != "Always",
         ended_at=max(end_times, default=None) if pod.status.phase in _END_PHASES else None,
         pvc_names=tuple(pvc_names(pod.name, spec.volumes)),

@@ -19,6 +19,7 @@ class RejectionCause(Enum):
     UNKNOWN_CAPACITY = auto()
     HOST_PORT = auto()
     ANNOTATION = auto()
+    IGNORED = auto()
     PINNED_ONLY = auto()
     MAX_SIZE = auto()
     NO_WAKE_ON_DEMAND = auto()

@@ -27,6 +27,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     drain_deadline,
     effective_drain_spec,
     forces_on_timeout,
+    is_ignored_replacement,
     pods_to_wait_for,
     shed_drain_timeout,
     skips_waits,
@@ -102,7 +103,9 @@ class ShutdownDrainer:
         """Return whether a drained Node has been uncordoned or has a pod that is not terminating. Writes nothing."""
         if snapshot.node is None or not snapshot.needs_drain:
             return False
-        return not snapshot.node.spec.unschedulable or any(not pod.deleting for pod in self._list_pods(snapshot)[0])
+        return not snapshot.node.spec.unschedulable or any(
+            not pod.deleting and not is_ignored_replacement(snapshot, pod) for pod in self._list_pods(snapshot)[0]
+        )
 
     def is_force_due(self, snapshot: SlotSnapshot) -> bool:
         """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.forced_at`."""

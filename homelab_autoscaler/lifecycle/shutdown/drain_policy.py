@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason, UpsState
-from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_as_unneeded
 from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -87,16 +88,28 @@ def pods_to_wait_for(snapshot: SlotSnapshot, pods: Sequence[Pod]) -> list[Pod]:
     A terminating pod needs no protection from its PodDisruptionBudget any more, and might never disappear. So it does
     not count if its kubelet has stopped, or if both its grace period and the drain timeout have passed.
     """
+    pods = [pod for pod in pods if not is_ignored_replacement(snapshot, pod)]
     if not snapshot.needs_drain:
         return [pod for pod in pods if not pod.deleting]
     timed_out = snapshot.now >= drain_deadline(snapshot)
     return [pod for pod in pods if not (timed_out and is_overdue(pod, snapshot.now))]
 
 
+def is_ignored_replacement(snapshot: SlotSnapshot, pod: Pod) -> bool:
+    """Return whether a pod that the pool ignores has arrived despite the cordon of an idle release.
+
+    Like a DaemonSet's pod, it would come back after each eviction, so the drain leaves it alone.
+    """
+    started_at = current_drain_start(snapshot) if _is_unneeded(snapshot) else None
+    return started_at is not None and is_ignored(pod, snapshot.group) and _was_scheduled_after(pod, started_at)
+
+
 def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:
     """Return whether the drain is forced at its timeout. `pods` are the remaining pods, or None if they are unknown."""
     if _is_emergency(snapshot) or is_force_requested(snapshot) or shed_drain_timeout(snapshot) is not None:
         return True
+    if _is_unneeded(snapshot) and (pods is None or any(map(is_instance_manager, pods))):
+        return False  # The machine may have the last replica of a Longhorn volume. The release is given up instead.
     if _pool_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE:
         return True
     boot_at = _failed_boot_at(snapshot)
@@ -119,6 +132,10 @@ def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
     cut = snapshot.power_cut
     is_shedding = cut is not None and cut.state is UpsState.SHEDDING and not snapshot.is_recorded_as_owners
     return cut.drain_timeout if cut and is_shedding else None
+
+
+def _is_unneeded(snapshot: SlotSnapshot) -> bool:
+    return snapshot.owning_claim is not None and is_released_as_unneeded(snapshot.owning_claim, snapshot.group)
 
 
 def _pool_drain_spec(snapshot: SlotSnapshot) -> Drain:

@@ -6,7 +6,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Reason
+from homelab_api.conditions import sanitize_message
+from homelab_api.v2alpha1 import ClaimCondition, Reason
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND
+from homelab_autoscaler.demand.idle import NEEDED_BY_PODS, may_take_over
 from homelab_autoscaler.lifecycle.guards.base import NOT_REQUESTED, GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.lists import all_blockers
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
@@ -18,16 +22,25 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 
-class _StateWithSchedules(OperatorState):
-    """Adds the slot's schedule, which is the only source whose future requests are known."""
+class _StateAtExpiry(OperatorState):
+    """Adds the requests that are known in advance: those of the schedule, and of the pods that need the machine now."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
 
     def successor_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
-        return SlotSchedules(ScheduleStateCache()).due_request(snapshot)
+        schedules = SlotSchedules(ScheduleStateCache())
+        is_needed = _needed_by(snapshot.owning_claim) and may_take_over(snapshot, schedules, self._settings)
+        return schedules.due_request(snapshot) or (ClaimRequest(WAKE_ON_DEMAND) if is_needed else None)
+
+
+def _needed_by(claim: NodeClaim | None) -> str:
+    idle = claim.condition(ClaimCondition.IDLE) if claim else None
+    return sanitize_message(idle.message) if idle is not None and idle.reason == NEEDED_BY_PODS else ""
 
 
 def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: datetime, settings: Settings) -> str:
@@ -35,12 +48,15 @@ def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: dateti
     expired = _after_expiry(snapshot, claim, max(snapshot.now, expires_at))
     if expired.freeze is not None and not claim.committed and not snapshot.is_kubelet_running:
         return "The claim expires without booting the machine, because the pool is still frozen."
-    inputs = GuardInput(Operation.SHUTDOWN_NODE, expired, settings, _StateWithSchedules(), claim.uid)
+    state = _StateAtExpiry(settings)
+    inputs = GuardInput(Operation.SHUTDOWN_NODE, expired, settings, state, claim.uid)
     # No shutdown is due while the machine is still starting, but one will be due by the time of the expiry.
     blocked = next((blocked for blocked in all_blockers(inputs) if blocked.reason != NOT_REQUESTED), None)
     if blocked is None:
         return "The claim expires, and the machine is drained and powered off."
     if blocked.reason == STILL_REQUESTED:
+        if (request := state.successor_request(expired)) and request.source is WAKE_ON_DEMAND:
+            return f"The claim expires. The machine stays on for as long as a pod needs it. {_needed_by(claim)}"
         return "The claim expires. The machine stays on, because its schedule requests it then."
     return "The claim expires. The machine stays on while its shutdown is blocked."
 

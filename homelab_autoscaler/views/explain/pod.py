@@ -34,6 +34,7 @@ _FIXES: Final = {
     RejectionCause.MISSING_RESOURCE: "If the machine has this resource, add it to spec.nodeCapacity of the slot",
     RejectionCause.HOST_PORT: "Change or remove the pod's hostPort",
     RejectionCause.ANNOTATION: f"Change the annotation {names.ANNOTATION_WAKE_SLOT} or {names.ANNOTATION_WAKE_POOL}",
+    RejectionCause.IGNORED: "Remove the entry from wakeOnDemand.ignorePods of the Group",
     RejectionCause.PINNED_ONLY: (
         f"Select the node by {names.LABEL_HOSTNAME}, or set the pool's wakeOnDemand.pods to All"
     ),
@@ -76,7 +77,7 @@ def explain_pod(
 ) -> PodExplanation:
     """Explain a pod with the limits that the running operator reports in the status of its pools."""
     groups = view.all(Group)
-    verdict = WakePlanner(view, _reported_trigger(groups), settings, now).explain(pod)
+    verdict = WakePlanner(view, Trigger.reported_by(groups), settings, now).explain(pod)
     bound = (slot for slot in view.all(Node) if slot.spec.kubernetes_node_name == pod.state.node_name)
     slot = verdict.slot or next(bound, None)
     actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
@@ -100,7 +101,7 @@ def explain_pod_partly(
     pod: PodSummary, groups: Sequence[Group], denial: str, commands: CommandBuilder
 ) -> PodExplanation:
     """Explain a pod to a user who may not list all that the planner needs. `denial` is the API server's message."""
-    ignored = _reported_trigger(groups).why_ignored(pod)
+    ignored = Trigger.reported_by(groups).why_ignored(pod)
     verdict = f"it wakes no machine, because {ignored}"
     if not ignored:
         verdict = "it is unschedulable. Its events show what the operator has decided"
@@ -108,16 +109,6 @@ def explain_pod_partly(
     conditions = () if ignored else (denied, *_conditions(pod, groups))
     actions = (_describe_action(pod, commands),)
     return PodExplanation(pod.namespace, pod.name, _summary(pod, verdict), None, (), conditions, actions)
-
-
-def _reported_trigger(groups: Sequence[Group]) -> Trigger:
-    """Return the limits that the operator reports, or the defaults if it reports none."""
-    status = next((group.status.wake_on_demand for group in groups if group.status.wake_on_demand), None)
-    return (
-        Trigger()
-        if status is None or status.priority_cutoff is None
-        else Trigger(tuple(status.namespaces or ()), status.priority_cutoff)
-    )
 
 
 def _summary(pod: PodSummary, verdict: str) -> str:

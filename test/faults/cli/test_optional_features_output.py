@@ -1,6 +1,7 @@
 """What `status` and `explain` print about wake on demand, the UPS and maintenance wake, on virtual time."""
 
 import json
+from datetime import timedelta
 
 import pytest
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
@@ -8,6 +9,8 @@ from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group
+from homelab_autoscaler.doctor.features import check_wake_on_demand
+from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -33,11 +36,27 @@ def test_pod_that_keeps_a_machine_on_is_named_and_then_the_release(cluster, cli)
     for output in (cli("status"), cli("explain", "m")):
         assert "lab/bare" in output
         assert "Cluster Autoscaler" not in output
+    assert "Pod lab/bare has no controller. Fix: delete it" in cli("explain", "m")
+    state = DoctorState(DoctorTarget(("lab",)), slots=(cluster.slot(),), claims=tuple(cluster.claims()))
+    (finding,) = check_wake_on_demand(state)
+    assert (finding.status, finding.subject) == ("WARN", "m")
+    assert "Pod lab/bare has no controller. Fix: delete it" in finding.message
     cluster.client.delete(Pod, "bare", "lab", grace_period=0)
     cluster.run(10)
     assert "idle, released Wed 04 Mar 09:05 UTC" in cli("status", "-o", "wide")
     assert "If it is still idle, it is drained and powered off." in cli("explain", "m")
     assert json.loads(cli("status", "-o", "json"))["machines"][0]["idle"]["releaseAt"].startswith("2026-03-04T09:05")
+
+
+def test_expiry_names_the_pod_that_takes_the_machine_over(cluster, cli):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(hours=1))
+    cluster.create_pod("bare")
+    cluster.run(3)
+    assert "stays on for as long as a pod needs it. Pod lab/bare has no controller" in cli("explain", "m")
+    cluster.client.delete(Pod, "bare", "lab", grace_period=0)
+    cluster.run(3)
+    assert "The claim expires, and the machine is drained and powered off." in cli("explain", "m")
 
 
 def test_unclaim_warns_that_pods_may_wake_the_machine_again(cluster, cli):

@@ -9,12 +9,14 @@ from virtual.cluster import NAMESPACE
 from virtual.request_hooks import RequestHook
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Pod
+from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.core.apps import Deployment
+from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim
 from homelab_autoscaler.demand.idle import release_due_at
 from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.kubelet.runtime import RUN_SECONDS
 
 pytestmark = pytest.mark.faults
 
@@ -89,7 +91,7 @@ def is_cordon(method, target, body):
 def test_machine_powers_off_after_its_last_pod_without_periodic_writes(cluster):
     claim = boot(cluster, "m")
     cluster.create_pod("task")
-    expect_kept(cluster, claim, "pod lab/task has no controller")
+    expect_kept(cluster, claim, "Pod lab/task has no controller")
     delete_pod(cluster, "task")
     cluster.run(2)
     idle = cluster.refetch(claim)
@@ -128,11 +130,113 @@ def test_pod_that_finished_while_the_operator_was_down_restarts_the_timeout_from
     expect_release_after(cluster, TIMEOUT - 40)
 
 
+@pytest.mark.requirement("IDLE-4")
+def test_small_jobs_delay_the_release_without_restarting_the_timeout(cluster):
+    def run_job(name, seconds):
+        spec = {"nodeName": "node-m", "restartPolicy": "Never", "containers": [{"name": "c", "image": "app"}]}
+        template = {"metadata": {"annotations": {RUN_SECONDS: str(seconds)}}, "spec": spec}
+        cluster.client.create_json(Job, {"metadata": {"name": name}, "spec": {"template": template}}, NAMESPACE)
+
+    boot(cluster, "other", call=Call.MANUAL)
+    claim = boot(cluster, "m")
+    announced = idle_message(cluster, claim)
+    run_job("first", 20)
+    cluster.run(TIMEOUT - 20)
+    assert idle_message(cluster, claim) == announced
+    run_job("second", 60)
+    expect_release_after(cluster, 60)
+    assert [cluster.get(Job, name).status.succeeded for name in ("first", "second")] == [1, 1]
+
+
+@pytest.mark.requirement("IDLE-18")
+def test_ignored_pod_neither_keeps_nor_wakes_the_machine(cluster):
+    cluster.apply_group(wakeOnDemand={"ignorePods": [{"labelSelector": {"matchLabels": {"app": "web"}}}]})
+    boot(cluster, "m")
+    deploy(cluster, nodeSelector={names.LABEL_HOSTNAME: "node-m"})
+    cluster.run(3 * TIMEOUT)
+    assert (cluster.commands(), nodes_in_use(cluster)) == (["on", "off"], [""])
+
+
+@pytest.mark.requirement("IDLE-18")
+@pytest.mark.parametrize("has_pdb", [False, True])
+def test_ignored_pod_that_comes_back_during_the_drain_keeps_the_machine_only_with_a_pdb(cluster, has_pdb):
+    cluster.apply_group(wakeOnDemand={"ignorePods": [{"namespace": NAMESPACE}]})
+    boot(cluster, "m")
+    deploy(cluster, nodeName="node-m")
+    if has_pdb:
+        cluster.create_pdb("web", {"app": "web"}, 1)
+    cluster.run(TIMEOUT + 40)
+    pods = list(workloads(cluster))
+    if has_pdb:
+        cluster.run(2 * TIMEOUT)
+        assert (list(workloads(cluster)), cluster.node().spec.unschedulable) == (pods, False)
+    assert cluster.commands() == (["on"] if has_pdb else ["on", "off"])
+
+
+def add_instance_manager(cluster):
+    owner = {"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager", "name": "i", "uid": "i"}
+    metadata = {"name": "manager", "labels": {"app": "manager"}, "ownerReferences": [owner | {"controller": True}]}
+    spec = {"nodeName": "node-m", "restartPolicy": "Never", "containers": [{"name": "c", "image": "app"}]}
+    cluster.client.create_json(Pod, {"metadata": metadata, "spec": spec}, NAMESPACE)
+    cluster.create_pdb("manager", {"app": "manager"})
+
+
+def is_cordoned(cluster):
+    return cluster.node().spec.unschedulable
+
+
+@pytest.mark.requirement("IDLE-19")
+@pytest.mark.parametrize(
+    ("end", "on_timeout"),
+    [
+        ("idle", "Force"),
+        *(pytest.param(*case, marks=pytest.mark.slow) for case in [("idle", "Wait"), ("expired", "Force")]),
+    ],
+)
+def test_release_is_given_up_while_longhorn_keeps_its_pdb(cluster, end, on_timeout):
+    cluster.apply_group(drain={"timeout": "0s", "onTimeout": on_timeout})
+    expiry = {"call": Call.MANUAL, "expires_at": cluster.time.now() + timedelta(seconds=60)}
+    boot(cluster, "m", **(expiry if end == "expired" else {}))
+    add_instance_manager(cluster)
+    cluster.until("cordoned", lambda: is_cordoned(cluster), step=5)
+    cluster.run(200)
+    cluster.restart()
+    assert cluster.until("uncordoned", lambda: not is_cordoned(cluster), within=130, step=5) > 80
+    cluster.run(5)
+    (claim,) = (entry for entry in cluster.claims() if entry.wants_machine)
+    expect_kept(cluster, claim, "Pod lab/manager was still protected by Longhorn's PodDisruptionBudget")
+    assert (list(workloads(cluster)), cluster.commands(), is_cordoned(cluster)) == (["manager"], ["on"], False)
+
+
+@pytest.mark.requirement("IDLE-19")
+def test_machine_powers_off_once_longhorn_removes_its_pdb(cluster):
+    boot(cluster, "m")
+    add_instance_manager(cluster)
+    cluster.until("cordoned", lambda: is_cordoned(cluster), step=5)
+    cluster.run(30)
+    cluster.client.delete(PodDisruptionBudget, "manager", NAMESPACE)
+    cluster.until("off", lambda: cluster.power() == "off", within=60, step=10)
+
+
+@pytest.mark.requirement("IDLE-19")
+@pytest.mark.slow
+def test_release_is_given_up_if_an_eviction_is_denied(cluster):
+    boot(cluster, "m")
+    deploy(cluster)
+    boot(cluster, "other", call=Call.MANUAL)
+    denied = (403, orjson.dumps({"kind": "Status", "reason": "Forbidden", "code": 403, "message": "denied"}))
+    cluster.intercept_requests(lambda _, target: denied if "/eviction" in target else None)
+    cluster.run(TIMEOUT + 360)
+    (claim,) = (entry for entry in cluster.claims() if entry.wants_machine and entry.slot_name == "m")
+    expect_kept(cluster, claim, "did not leave in the last drain")
+    assert not is_cordoned(cluster)
+
+
 @pytest.mark.requirement("IDLE-2")
 def test_pod_moves_once_another_node_has_room(cluster):
     claim = boot(cluster, "m")
     deploy(cluster)
-    expect_kept(cluster, claim, "fits on no other ready node")
+    expect_kept(cluster, claim, "fits on no other node")
     boot(cluster, "other", call=Call.MANUAL)
     cluster.until("off", lambda: cluster.power() == "off", within=300, step=10)
     assert (nodes_in_use(cluster), requested(cluster)) == (["node-other"], {"other": Call.MANUAL})
@@ -310,7 +414,7 @@ def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cl
     cluster.apply_group(wakeOnDemand=None)
     cluster.restart()
     cluster.run(600)
-    expect_kept(cluster, claim, "pod lab/task")
+    expect_kept(cluster, claim, "Pod lab/task")
     delete_pod(cluster, "task")
     expect_release_after(cluster, 600)
 

@@ -163,7 +163,20 @@ FULL_OBJECTS = [
             adopt_running_machines=True,
             node_objects="Keep",
             manual_power_on={"keepFor": "2h"},
-            wake_on_demand={"pods": "Pinned", "idleTimeout": "5m"},
+            wake_on_demand={
+                "pods": "Pinned",
+                "idleTimeout": "5m",
+                "ignorePods": [
+                    {"namespace": "a"},
+                    {
+                        "namespace": "b",
+                        "labelSelector": {
+                            "matchLabels": {"c": "d"},
+                            "matchExpressions": [{"key": "e", "operator": "NotIn", "values": ["f"]}],
+                        },
+                    },
+                ],
+            },
             ups={
                 "nut": {"address": "ups.lan:3493", "name": "rack", "secretName": "nut"},
                 "shedBelowCharge": 40,
@@ -281,6 +294,7 @@ FULL_OBJECTS = [
             job_name="w1-startup",
             shutdown_attempts=1,
             last_shutdown_attempt_at=TIMESTAMP,
+            stray_pod={"name": "apps/web", "since": TIMESTAMP},
             shutdown_job_name="w1-shutdown-1",
             started_at=TIMESTAMP,
             power_requested_at=TIMESTAMP,

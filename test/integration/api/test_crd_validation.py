@@ -54,6 +54,16 @@ def resources(limits, requests=None):
     return {"resources": {"limits": limits, "requests": requests or {}}}
 
 
+def ignoring(**entry):
+    return {"wakeOnDemand": {"ignorePods": [entry]}}
+
+
+def ignoring_labels(key, operator, *values):
+    return ignoring(labelSelector={"matchExpressions": [{"key": key, "operator": operator, "values": values}]})
+
+
+IGNORED = "spec.wakeOnDemand.ignorePods[0]"
+REQUIREMENT = f"{IGNORED}.labelSelector.matchExpressions[0]"
 INVALID_CASES = [
     # Columns: plural, name, change to a valid spec, then the field, value and fix expected in the error.
     (GROUPS, "w1", {"template": {"capacity": {"cpu": "16 cores"}}}, "spec.template.capacity", '"16 cores"', '"500m"'),
@@ -62,6 +72,29 @@ INVALID_CASES = [
     (NODES, "w1", {"nodeCapacity": {"cpu": "-1m"}}, "spec.nodeCapacity", '"-1m"', '"500m"'),
     (NODES, "w1", {"nodeAnnotations": {"my note": ""}}, "spec.nodeAnnotations", '"my note"', "DOMAIN/NAME"),
     (NODES, "w1", {"nodeAnnotations": dict.fromkeys("ab", "x" * 2**16)}, "spec.nodeAnnotations", "128 KiB", "shorten"),
+    (GROUPS, "w1", ignoring(), IGNORED, "every pod", "set namespace"),
+    (GROUPS, "w1", ignoring(name="typo"), IGNORED, "every pod", "set namespace"),
+    (GROUPS, "w1", ignoring(namespace="*"), f"{IGNORED}.namespace", '"*"', "lower-case letters"),
+    (
+        GROUPS,
+        "w1",
+        ignoring(namespace="a", labelSelector={"app": "b"}),
+        f"{IGNORED}.labelSelector",
+        "every pod",
+        "set matchLabels",
+    ),
+    (
+        GROUPS,
+        "w1",
+        ignoring(labelSelector={"matchLabels": {"a b": ""}}),
+        f"{IGNORED}.labelSelector.matchLabels",
+        '"a b"',
+        "NAME",
+    ),
+    (GROUPS, "w1", ignoring_labels("app", "DoesNotExist"), IGNORED, "every pod", "In or Exists"),
+    (GROUPS, "w1", ignoring_labels("app", "In"), f"{REQUIREMENT}.values", "operator", "list values for In"),
+    (GROUPS, "w1", ignoring_labels("app", "Equals", "a"), f"{REQUIREMENT}.operator", '"Equals"', '"In"'),
+    (GROUPS, "w1", ignoring_labels("app", "In", "a*"), f"{REQUIREMENT}.values[0]", '"a*"', "use letters"),
     (GROUPS, "w1", {"scaleDownUnneededTime": "10"}, "spec.scaleDownUnneededTime", '"10"', "90s or 12m10s"),
     (GROUPS, "w1", {"scaleDownUnneededTime": 10}, "spec.scaleDownUnneededTime", '"10"', "90s or 12m10s"),
     (GROUPS, "w1", {"drain": {"timeout": "5 minutes"}}, "spec.drain.timeout", '"5 minutes"', "90s or 12m10s"),

@@ -16,7 +16,7 @@ from doc_snippets import code_blocks
 from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 from terminal import run_in_terminal
 
-from homelab_api.core import CoreNode, Secret
+from homelab_api.core import CoreNode, Pod, Secret
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node, SlotPower
 from homelab_autoscaler.install.roles import AUTOSCALER, POOLS_NAMESPACE
@@ -318,6 +318,30 @@ def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, rep
 
     assert message in lab.init(lab.machine("m"), *plug_flags(lab.pool), *flags).stdout
     assert lab.group_in_file().get("wakeOnDemand", {}).get("pods") == pods
+
+
+def test_pods_that_move_or_keep_a_node_on_are_shown_before_a_slot_exists(lab):
+    def add_pod(name, api_version, kind):
+        owner = {"apiVersion": api_version, "kind": kind, "name": name, "uid": name, "controller": True}
+        metadata = {"name": f"{node}-{name}", "labels": {"pod-template-hash": "1"}, "ownerReferences": [owner]}
+        spec = {
+            "nodeName": node,
+            "containers": [{"name": "c", "image": "app"}],
+            "volumes": [{"name": "tmp", "emptyDir": {}}],
+        }
+        lab.cluster.client.create_json(Pod, {"metadata": metadata, "spec": spec}, "default")
+
+    node, _ = lab.machine("m"), lab.machine("stays")
+    add_pod("web", "example.org/v1", "ReplicaSet")  # The garbage collector cannot look these owners up.
+    add_pod("db", "example.org/v1", "StatefulSet")
+    add_pod("longhorn", "longhorn.io/v1beta2", "InstanceManager")
+
+    output = lab.init(node, *plug_flags(lab.pool), "--autoscaling=wake-on-demand").stdout
+
+    assert f'Pod default/{node}-db has data in the emptyDir volume "tmp". Fix: if that data may be lost' in output
+    assert f'pod default/{node}-web moves to another node, and loses the data in its emptyDir volume "tmp"' in output
+    assert f"patch nodes.longhorn.io {node} " in output
+    assert lab.names(Node) == lab.names(Group) == set()
 
 
 @pytest.mark.exhaustive

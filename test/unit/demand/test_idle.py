@@ -6,14 +6,19 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api import names
+from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
 from homelab_api.partial import from_stored_json
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.demand.backoff import list_templates
 from homelab_autoscaler.demand.cluster import ClusterView
 from homelab_autoscaler.demand.idle import plan_releases
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.stuck_drain import find_stuck_drain
+from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.node_protection import NodeProtection
@@ -21,7 +26,10 @@ from homelab_autoscaler.slot.node_protection import NodeProtection
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 SAFE = names.ANNOTATION_SAFE_TO_EVICT
 SCRATCH = [{"name": "scratch", "emptyDir": {}}]
-NO_ROOM = "fits on no other ready node"
+DEVICE = [{"name": "dev", "hostPath": {"path": "/dev"}}]
+TOLERATE_ALL = [{"operator": "Exists"}]
+IN_DEPLOYMENT = {"labels": {"app": "web", "pod-template-hash": "1"}}
+NO_ROOM = "fits on no other node that stays on"
 
 
 def ago(minutes):
@@ -97,18 +105,40 @@ def anti_affinity():
     return {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
 
 
-def plan(*objects):
-    """Plan for the idle machine "m" and the node "other". Later objects replace those of the same kind and name."""
+def usage(*objects):
+    """Add objects to the idle machine "m" and the node "other". They replace those of the same kind and name."""
     by_kind = defaultdict(dict)
     defaults = [make(Group, "pool", spec={"wakeOnDemand": {}}), slot("m"), claim("m"), node("m"), node("other")]
     for obj in (*defaults, *objects):
         by_kind[type(obj)][obj.name] = obj
     view = ClusterView({kind: list(entries.values()) for kind, entries in by_kind.items()})
-    return {entry.slot.name: entry for entry in plan_releases(view, NodeProtection(), Settings(), NOW)}
+    return Usage(view, Trigger(), NOW)
 
 
-def moved(minutes, name="m"):
-    record = MovedPods.of([pod()], NOW - timedelta(minutes=minutes))
+def plan(*objects):
+    return {entry.slot.name: entry for entry in plan_releases(usage(*objects), NodeProtection(), Settings())}
+
+
+def ignoring(**selector):
+    return make(Group, "pool", spec={"wakeOnDemand": {"ignorePods": [selector or {"namespace": "lab"}]}})
+
+
+def ignoring_labels(*requirements):
+    expressions = [dict(zip(("key", "operator", "values"), entry, strict=False)) for entry in requirements]
+    return ignoring(namespace="lab", labelSelector={"matchExpressions": expressions})
+
+
+def instance_manager(api_version="longhorn.io/v1beta2", **metadata):
+    owner = {"apiVersion": api_version, "kind": "InstanceManager", "name": "o", "uid": "o", "controller": True}
+    return pod(metadata={"ownerReferences": [owner], **metadata}, cpu="9", volumes=DEVICE, restartPolicy="Never")
+
+
+def woken_for(waiting, **fields):
+    return claim("m", metadata={"annotations": {names.ANNOTATION_WAKE_TEMPLATES: list_templates([waiting])}}, **fields)
+
+
+def moved(minutes, name="m", *, stuck=False):
+    record = MovedPods.of([pod()], NOW - timedelta(minutes=minutes), stuck=stuck)
     return slot(name, annotations={names.ANNOTATION_MOVED_PODS: record.serialize()})
 
 
@@ -131,6 +161,27 @@ RELEASED = {
     "movable pods that fill the other node": [pod("a", cpu="2"), pod("b", cpu="2")],
     "local data that is safe to evict": [annotated(SAFE, "true", volumes=SCRATCH)],
     "volume in memory": [pod(volumes=[{"name": "tmp", "emptyDir": {"medium": "Memory"}}])],
+    "emptyDir of a Deployment": [pod(metadata=IN_DEPLOYMENT, volumes=SCRATCH)],
+    "no controller, but safe to evict": [annotated(SAFE, "true", owner="")],
+    "Job that is safe to evict": [annotated(SAFE, "true", owner="Job", volumes=DEVICE)],
+    "Job with a low priority": [pod(owner="Job", cpu="9", priority=-11)],
+    "toleration for only one taint of the cordon": [pod(tolerations=[{"key": names.TAINT_UNSCHEDULABLE}])],
+    "toleration for every NoExecute taint": [pod(tolerations=[{"operator": "Exists", "effect": "NoExecute"}])],
+    "Longhorn": [instance_manager(), pdb(0)],
+    "Longhorn was stuck a day ago": [
+        instance_manager(creationTimestamp=ago(2000)),
+        pdb(0),
+        moved(1441, stuck=True),
+    ],
+    "Longhorn was stuck in an earlier boot": [instance_manager(), pdb(0), moved(60, stuck=True)],
+    "Rook's helper": [pod(metadata={"labels": {"app": "rook-ceph-exporter"}}, cpu="9", volumes=DEVICE), moved(31)],
+    "ignored namespace": [pod(owner="Job", cpu="9", volumes=DEVICE, tolerations=TOLERATE_ALL), ignoring()],
+    "ignored label": [pod(cpu="9"), ignoring(labelSelector={"matchLabels": {"app": "web"}})],
+    "ignored by expressions": [
+        pod(cpu="9"),
+        ignoring_labels(("app", "In", ["web"]), ("app", "Exists"), ("x", "NotIn", ["y"]), ("x", "DoesNotExist")),
+    ],
+    "ignored pod that is nominated": [pending("m"), ignoring()],
     "PDB that allows all evictions": [pod("a"), pod("b"), pdb(2)],
     "PDB of other pods": [pod(), pdb(0, app="db"), pdb(0, "elsewhere", metadata={"namespace": "other"})],
     "other machine stays on": [pod(), slot("other"), claim("other", "Manual")],
@@ -147,24 +198,52 @@ RELEASED = {
     "earlier release is stuck": [released("other", 6)],
 }
 KEPT = {
-    "no controller": ([pod(owner="")], "pod lab/web has no controller"),
-    "no controller, but safe to evict": ([annotated(SAFE, "true", owner="")], "has no controller"),
+    "no controller": ([pod(owner="")], "Pod lab/web has no controller. Fix: delete it"),
+    "safe to evict, but too large": ([annotated(SAFE, "true", owner="", cpu="9")], NO_ROOM),
+    "safe to evict, but has a PDB": ([annotated(SAFE, "true"), pdb(0)], "PodDisruptionBudget"),
+    "priority at the cutoff": ([pod(cpu="9", priority=-10)], NO_ROOM),
+    "low priority, but local data": ([pod(owner="StatefulSet", priority=-11, volumes=SCRATCH)], "emptyDir"),
+    "low priority, but has a PDB": ([pod(priority=-11), pdb(0)], "PodDisruptionBudget"),
+    "tolerates the cordon": ([annotated(SAFE, "true", tolerations=TOLERATE_ALL)], '"operator: Exists" without a key'),
+    "Longhorn is not safe to evict": ([instance_manager(annotations={SAFE: "false"})], "safe-to-evict: false"),
+    "Longhorn was stuck": ([instance_manager(), moved(20, stuck=True), ignoring()], f"attempt is at {ago(20 - 1440)}"),
+    "InstanceManager of another project": ([instance_manager("example.org/v1")], "hostPath"),
+    "ignored, but not safe to evict": ([annotated(SAFE, "false"), ignoring()], "safe-to-evict: false"),
+    "ignored, but has a PDB": ([pod(), ignoring(), pdb(0)], "PodDisruptionBudget"),
+    "ignored, but would come back with a PDB": ([pod(tolerations=TOLERATE_ALL), ignoring(), pdb(1)], "toleration"),
+    "PDB also counts an ignored pod": (
+        [pod("a"), pod("b", metadata=IN_DEPLOYMENT), ignoring_labels(("pod-template-hash", "Exists")), pdb(1)],
+        "Pod lab/a is protected",
+    ),
+    "other namespace is ignored": (
+        [pod(cpu="9"), ignoring(namespace="other", labelSelector={"matchLabels": {"app": "web"}})],
+        NO_ROOM,
+    ),
+    "other label is ignored": ([pod(cpu="9"), ignoring(labelSelector={"matchLabels": {"app": "db"}})], NO_ROOM),
+    **{
+        f"{entry[1]} does not match": ([pod(cpu="9"), ignoring_labels(entry)], NO_ROOM)
+        for entry in (("app", "In", ["db"]), ("app", "NotIn", ["web"]), ("x", "Exists"), ("app", "DoesNotExist"))
+    },
     "Job": ([pod(owner="Job")], "running Job"),
     "task of another controller": ([pod(owner="Workflow", restartPolicy="Never")], "runs to completion"),
     "not safe to evict": ([annotated(SAFE, "false")], "safe-to-evict: false"),
-    "emptyDir": ([pod(volumes=SCRATCH)], 'local data in volume "scratch"'),
-    "hostPath": ([pod(volumes=[{"name": "dev", "hostPath": {"path": "/dev"}}])], "local data"),
+    "emptyDir of a StatefulSet": ([pod(owner="StatefulSet", volumes=SCRATCH)], 'emptyDir volume "scratch"'),
+    "emptyDir of a bare ReplicaSet": ([pod(volumes=SCRATCH)], "emptyDir"),
+    "hostPath of a Deployment": ([pod(metadata=IN_DEPLOYMENT, volumes=SCRATCH + DEVICE)], 'hostPath volume "dev"'),
     "local volume": (local_volume(), NO_ROOM),
     "PDB that allows too few evictions": ([pod("a"), pod("b"), pdb(1)], 'PodDisruptionBudget "pdb"'),
     "PDB with an old status": ([pod(), pdb(1, metadata={"generation": 2})], "PodDisruptionBudget"),
     "PDB that cannot be read": ([pod(), unreadable_pdb()], "PodDisruptionBudget"),
     "two PDBs": ([pod(), pdb(1), pdb(1, "second")], "several PodDisruptionBudgets"),
-    "pods that fit only one by one": ([pod("a", cpu="3"), pod("b", cpu="2")], f"pod lab/b {NO_ROOM}"),
+    "pods that fit only one by one": ([pod("a", cpu="3"), pod("b", cpu="2")], f"Pod lab/b {NO_ROOM}"),
     "other node is full": ([pod(), pod("db", on="other", cpu="3500m")], NO_ROOM),
     "unmodelled constraint": ([pod(affinity=anti_affinity())], "has pod anti-affinity"),
     "repelled by another pod": ([pod(), pod("db", on="other", affinity=anti_affinity())], NO_ROOM),
     "other node is not ready": ([pod(), node("other", "False")], NO_ROOM),
-    "other node is cordoned": ([pod(tolerations=[{"operator": "Exists"}]), node("other", unschedulable=True)], NO_ROOM),
+    "other node is cordoned": (
+        [pod(tolerations=[{"key": names.TAINT_UNSCHEDULABLE}]), node("other", unschedulable=True)],
+        NO_ROOM,
+    ),
     "other machine has no claim": ([pod(), slot("other")], NO_ROOM),
     "other machine is released": ([pod(), slot("other"), released("other", 9)], NO_ROOM),
     "other machine is in maintenance": ([pod(), slot("other"), claim("other", "Maintenance")], NO_ROOM),
@@ -222,6 +301,58 @@ def test_machine_is_kept(objects, text):
     candidate = plan(*objects)["m"]
     assert not candidate.is_due(NOW)
     assert text in candidate.condition.message
+
+
+@pytest.mark.requirement("IDLE-4")
+@pytest.mark.parametrize(
+    ("objects", "restarts"),
+    [
+        ([pod(owner="Job")], False),
+        ([annotated(SAFE, "false", owner="Job", volumes=SCRATCH)], False),
+        ([pod(owner="Job"), woken_for(pod())], False),
+        ([pod(owner="Job"), woken_for(pod(), ready_minutes=29)], True),
+        ([pod(owner="Job", cpu="5")], True),
+        ([pod("a", owner="Job", cpu="3"), pod("b", owner="Job", cpu="3")], True),
+        ([pod(owner="StatefulSet", volumes=SCRATCH)], True),
+    ],
+)
+def test_timer_restarts_only_for_a_pod_that_needed_this_machine(objects, restarts):
+    candidate = plan(*objects)["m"]
+    assert (candidate.is_due(NOW), candidate.condition.status) == (False, "False" if restarts else "True")
+
+
+@pytest.mark.parametrize(
+    ("objects", "is_stray"),
+    [
+        ([pod(owner="")], True),
+        ([pod(owner=""), pod("large", cpu="9"), woken_for(pod(cpu="9"))], False),
+        ([pod(owner=""), pod("moves", cpu="2"), woken_for(pod(cpu="2"))], True),
+        ([pod(owner=""), make(Group, "pool", spec={"wakeOnDemand": {}, "minSize": 1})], False),
+        ([pod(owner="Job")], True),
+        ([pod(owner="Job"), claim("m", idle_minutes=1)], False),
+        ([], False),
+    ],
+)
+def test_stray_pod_is_reported_only_if_nothing_else_keeps_the_machine_on(objects, is_stray):
+    stray = plan(*objects)["m"].stray_pod(NOW)
+    assert (stray and stray.name) == ("lab/web" if is_stray else None)
+
+
+@pytest.mark.requirement("IDLE-19")
+@pytest.mark.parametrize(
+    ("other", "stuck_pods"),
+    [
+        ({"deletionTimestamp": ago(-1)}, None),
+        ({"deletionTimestamp": ago(1)}, ["web"]),
+        ({"deletionTimestamp": ago(-1), "creationTimestamp": ago(1)}, ["other", "web"]),
+    ],
+    ids=["leaving", "past its grace period", "evicted again"],
+)
+def test_drain_is_not_stuck_while_another_pod_is_leaving(other, stuck_pods):
+    machine = slot("m")
+    machine.status.conditions.append(new_condition("DrainBlocked", True, "PodsNotEvicted"))
+    stuck = find_stuck_drain(usage(instance_manager(), pod("other", metadata=other)), machine, released("m", 8))
+    assert (stuck and [entry.name for entry in stuck.pods]) == stuck_pods
 
 
 def test_empty_machine_goes_before_one_whose_pods_would_move_to_it():

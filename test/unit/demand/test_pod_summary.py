@@ -60,13 +60,18 @@ def test_pod_that_is_being_shrunk_still_has_its_old_size():
         ({"emptyDir": {}}, "", "data"),
         ({"hostPath": {"path": "/srv"}}, "other", "data"),
         ({"emptyDir": {}}, "other, data", ""),
+        ({"hostPath": {"path": "/etc/localtime"}}, "", ""),
+        ({"hostPath": {"path": "/etc/timezone"}}, "", ""),
+        ({"hostPath": {"path": "/usr/share/zoneinfo/Etc/GMT+1"}}, "", ""),
+        ({"hostPath": {"path": "/usr/share/zoneinfo/../../../srv"}}, "", "data"),
+        ({"hostPath": {"path": "/etc"}}, "", "data"),
         ({"emptyDir": {"medium": "Memory"}}, "", ""),
     ],
 )
 def test_local_data_is_detected(source, safe, expected):
     annotations = {f"{names.ANNOTATION_SAFE_TO_EVICT}-local-volumes": safe}
     summary = received(pod_spec(volumes=[{"name": "data", **source}]), annotations=annotations)
-    assert summary.state.local_volume == expected
+    assert (summary.state.host_path or summary.state.empty_dir) == expected
 
 
 @pytest.mark.parametrize(

@@ -618,6 +618,95 @@ spec:
                         - message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
                           messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'''
                           rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
+                    ignorePods:
+                      description: |-
+                        Pods that wake no machine of the pool and keep none on. They are evicted even if they have local data.
+
+                        A PodDisruptionBudget and the annotation `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"` still apply.
+                      items:
+                        properties:
+                          labelSelector:
+                            description: 'The labels of the pods. By default, all pods of the namespace.'
+                            properties:
+                              matchExpressions:
+                                description: 'Further conditions on the pod''s labels.'
+                                items:
+                                  properties:
+                                    key:
+                                      description: 'The key of the label.'
+                                      maxLength: 316
+                                      minLength: 1
+                                      type: string
+                                      x-kubernetes-validations:
+                                        - message: 'not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'
+                                          messageExpression: '''"'' + self + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/gpu'''
+                                          rule: 'self.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && self.matches(''^([^/]{1,253}/)?[^/]*$'')'
+                                    operator:
+                                      description: 'How the label is compared with `values`.'
+                                      enum:
+                                        - In
+                                        - NotIn
+                                        - Exists
+                                        - DoesNotExist
+                                      type: string
+                                    values:
+                                      description: 'The values for `In` and `NotIn`.'
+                                      items:
+                                        maxLength: 63
+                                        type: string
+                                        x-kubernetes-validations:
+                                          - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'
+                                            messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'''
+                                            rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
+                                      maxItems: 32
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                  required:
+                                    - key
+                                    - operator
+                                  type: object
+                                  x-kubernetes-validations:
+                                    - fieldPath: '.values'
+                                      message: 'values does not fit the operator: list values for In and NotIn, and none for Exists and DoesNotExist'
+                                      rule: '(self.operator in [''In'', ''NotIn'']) == (has(self.values) && self.values.size() > 0)'
+                                maxItems: 8
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              matchLabels:
+                                additionalProperties:
+                                  maxLength: 63
+                                  type: string
+                                  x-kubernetes-validations:
+                                    - message: 'not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'
+                                      messageExpression: '''"'' + self + ''" is not a valid label value: use letters, digits, dashes, dots and underscores, with a letter or digit at each end'''
+                                      rule: 'self.matches(''^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$'')'
+                                description: 'Labels that the pod must have.'
+                                maxProperties: 8
+                                type: object
+                                x-kubernetes-validations:
+                                  - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
+                                    messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
+                                    rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
+                            type: object
+                            x-kubernetes-validations:
+                              - message: 'an empty selector matches every pod: set matchLabels or matchExpressions, or remove labelSelector'
+                                rule: 'has(self.matchLabels) && self.matchLabels.size() > 0 || has(self.matchExpressions) && self.matchExpressions.size() > 0'
+                          namespace:
+                            description: 'The namespace of the pods. By default, all namespaces.'
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                              - message: 'not a valid name: use lower-case letters, digits and dashes, with a letter or digit at each end'
+                                messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits and dashes, with a letter or digit at each end'''
+                                rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')'
+                        type: object
+                        x-kubernetes-validations:
+                          - message: 'this entry could match every pod: set namespace, or a labelSelector with matchLabels, In or Exists'
+                            rule: 'has(self.__namespace__) || has(self.labelSelector) && (has(self.labelSelector.matchLabels) && self.labelSelector.matchLabels.size() > 0 || has(self.labelSelector.matchExpressions) && self.labelSelector.matchExpressions.exists(entry, entry.operator in [''In'', ''Exists'']))'
+                      maxItems: 32
+                      type: array
+                      x-kubernetes-list-type: atomic
                     pods:
                       default: All
                       description: '`All` replaces Cluster Autoscaler for this pool. `Pinned` wakes only for pods that are tied to one machine.'
@@ -1190,6 +1279,19 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
+                strayPod:
+                  description: 'Set while wake on demand keeps the machine on only for pods that did not wake it.'
+                  properties:
+                    name:
+                      description: '`namespace/name` of the oldest such pod. The `Idle` condition has the reason and the fix.'
+                      maxLength: 317
+                      type: string
+                    since:
+                      description: 'Since when only such pods have kept the machine on.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                  type: object
               type: object
           required:
             - spec

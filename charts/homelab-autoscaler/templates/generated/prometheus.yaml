@@ -290,6 +290,14 @@ spec:
           for: '5m'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerKeptOnByStrayPod
+          annotations:
+            description: 'For a day, only pods that did not wake the machine have kept it on. Run "homelab-autoscaler explain {{ "{{" }} $labels.slot }}" for the fix.'
+            runbook_url: 'docs/reference/reasons.md#neededbypods'
+            summary: 'Pod {{ "{{" }} $labels.stray_pod }} keeps machine {{ "{{" }} $labels.slot }} on'
+          expr: 'time() - min by (group, slot, stray_pod) (homelab_autoscaler_slot_stray_pod_since_timestamp_seconds) > 86400'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           annotations:
             description: 'Pending pods do not start machines, and idle machines stay on. Check Cluster Autoscaler''s pod and its certificate.'

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import Scenario, boot
 from homelab_api.core import Pod
+from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import Call, ClaimCondition, Group
 from homelab_autoscaler.runtime import MergePatch
 
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
     from virtual.runner import VirtualPool
 
 _SERVICE_OWNER: Final = {"apiVersion": "example.org/v1", "kind": "App", "name": "web", "uid": "1", "controller": True}
+_LONGHORN_OWNER: Final = _SERVICE_OWNER | {"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager"}
 
 
 def idle_release(pool: VirtualPool, machine: str) -> None:
@@ -35,6 +37,18 @@ def pod_arrives_after_idle_release(pool: VirtualPool, machine: str) -> None:
     pool.settle()
     pool.client.delete(Pod, "work", pool.slot(machine).namespace)  # Fails if the pod was evicted.
     pool.until("the claim is released", lambda: not any(claim.wants_machine for claim in pool.claims()))
+
+
+def idle_release_given_up(pool: VirtualPool, machine: str) -> None:
+    """Longhorn keeps its PodDisruptionBudget, so the machine gets a new claim and its node is uncordoned."""
+    _create_pod(pool, machine, ownerReferences=[_LONGHORN_OWNER], labels={"app": "longhorn"})
+    spec = {"minAvailable": 1, "selector": {"matchLabels": {"app": "longhorn"}}}
+    body = {"metadata": {"name": "longhorn"}, "spec": spec}
+    pool.client.create_json(PodDisruptionBudget, body, pool.slot(machine).namespace)
+    _enable_wake_on_demand(pool, machine)
+    pool.until("the successor is ready", lambda: any(claim.status.stray_pod for claim in pool.claims()))
+    pool.until("the node is uncordoned", lambda: not pool.node(f"node-{machine}").spec.unschedulable)
+    pool.settle()
 
 
 def idle_timer_cleared(pool: VirtualPool, machine: str) -> None:
@@ -64,5 +78,6 @@ def _create_pod(pool: VirtualPool, machine: str, **metadata: object) -> None:
 IDLE_SCENARIOS: Final = (
     Scenario(idle_release, before=boot, virtual_only=True),
     Scenario(pod_arrives_after_idle_release, before=boot, virtual_only=True, rounds=2),
+    Scenario(idle_release_given_up, before=boot, wait_for_end=lambda *_: None, virtual_only=True),
     Scenario(idle_timer_cleared, before=boot, wait_for_end=lambda *_: None, virtual_only=True),
 )

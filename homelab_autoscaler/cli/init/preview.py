@@ -1,0 +1,59 @@
+"""Shows what wake on demand will do with the pods on the nodes that `init` adds, before anything is applied."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.demand.cluster import key_of, read_cluster_view
+from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.demand.usage import Usage
+from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.slot.ignored_pods import is_instance_manager
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from homelab_autoscaler.cli.init.installation import Installation
+
+_LONGHORN_ADVICE: Final = (
+    "Longhorn is installed. A replica on a machine that is off leaves its volume degraded, so disable replica "
+    "scheduling on these machines and move their replicas away. For each node, run:"
+)
+
+
+def preview_pods(installation: Installation, groups: Sequence[Group], slots: Sequence[Node]) -> Iterator[str]:
+    """Yield the lines to print for these new slots. `groups` are their pools, which need not exist yet."""
+    try:
+        view = read_cluster_view(installation.client, None)
+    except ForbiddenError as error:
+        yield f"Cannot show which pods keep the machines on: {error.message}"
+        return
+    all_groups = {key_of(group): group for group in (*view.all(Group), *groups)}
+    view = view.replacing({Group: list(all_groups.values()), Node: [*view.all(Node), *slots]})
+    usage = Usage(view, Trigger.reported_by(view.all(Group)), installation.clock.now())
+    for slot in slots:
+        if (group := view.group_of(slot)) is not None and not group.uses_cluster_autoscaler:
+            yield from map(sanitize_message, _describe_node(usage, slot))
+    if longhorn := next(filter(is_instance_manager, view.all(PodSummary)), None):
+        yield _LONGHORN_ADVICE
+        for slot in slots:
+            yield (
+                f"  kubectl -n {longhorn.namespace} patch nodes.longhorn.io {slot.spec.kubernetes_node_name} "
+                """--type merge -p '{"spec":{"allowScheduling":false,"evictionRequested":true}}'"""
+            )
+
+
+def _describe_node(usage: Usage, slot: Node) -> Iterator[str]:
+    pods = usage.pods_to_evict(slot)
+    blocking_pods = usage.find_blocking_pods(slot, pods)
+    staying = {entry.pod.uid for entry in blocking_pods}
+    yield f"{slot.name} will {'stay on while these pods need it:' if staying else 'be powered off.'}"
+    yield from (f"  {entry.describe()}" for entry in blocking_pods)
+    for pod in sorted(pods, key=key_of):
+        if pod.uid not in staying and not is_instance_manager(pod):
+            loss = f', and loses the data in its emptyDir volume "{pod.state.empty_dir}"' if pod.state.empty_dir else ""
+            fate = "moves to another node" if usage.find_fitting(slot, [pod]) else "is evicted and may stay pending"
+            yield f"  {'Afterwards, pod' if staying else 'Pod'} {pod.key} {fate}{loss}."
