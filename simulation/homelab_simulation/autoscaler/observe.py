@@ -77,12 +77,17 @@ class ObserveStep(LoopStep):
             except CallError:
                 self._state.instances[group.id] = []  # An error clears the cached list.
 
+    def remove_deletion_taint(self, node: JsonObject) -> None:
+        """Remove the to-be-deleted taint. A release that cordons also removes any cordon, even a user's."""
+        unschedulable = False if self._options.generation.cordons else None
+        self._cluster.update_node(node, taints_except(node, TO_BE_DELETED_TAINT), unschedulable=unschedulable)
+
     def _clean_old_taints(self, snapshot: ClusterSnapshot) -> None:
         """On startup, remove the deletion taint and its cordon from every node that belongs to a group."""
         self._state.old_taints_cleaned = True
         for node in snapshot.nodes:
             if self.group_of(node) is not None and has_taint(node, TO_BE_DELETED_TAINT):
-                self._cluster.update_node(node, taints_except(node, TO_BE_DELETED_TAINT), unschedulable=False)
+                self.remove_deletion_taint(node)
         # `snapshot.ready` is not recomputed, because readiness does not depend on this taint or the cordon. It has no
         # entry for a node that has registered since the first read.
         snapshot.nodes = self._cluster.nodes()

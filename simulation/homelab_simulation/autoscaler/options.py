@@ -17,10 +17,11 @@ import yaml
 class Generation(Enum):
     """A range of Cluster Autoscaler releases that behave the same towards a provider.
 
-    V1_33 covers 1.29 to 1.33, plus 1.34.0 and 1.34.1. V1_34 covers 1.34.2 and later 1.34 releases.
+    V1_33 covers 1.29 to 1.33. V1_34_1 covers 1.34.0 and 1.34.1. V1_34 covers 1.34.2 and later 1.34 releases.
     """
 
     V1_33 = "1.33"
+    V1_34_1 = "1.34.1"
     V1_34 = "1.34"
     V1_35 = "1.35"
     V1_36 = "1.36"
@@ -28,12 +29,12 @@ class Generation(Enum):
     @property
     def uses_old_fields(self) -> bool:
         """Whether the release uses the Kubernetes-typed protobuf fields (durations in nanoseconds and `nodeInfo`)."""
-        return self in {Generation.V1_33, Generation.V1_34}
+        return self in {Generation.V1_33, Generation.V1_34_1, Generation.V1_34}
 
     @property
     def uses_new_fields(self) -> bool:
         """Whether the release uses the protobuf well-known types and `nodeBytes`, in preference to the old fields."""
-        return self is not Generation.V1_33
+        return self not in {Generation.V1_33, Generation.V1_34_1}
 
     @property
     def crashes_without_durations(self) -> bool:
@@ -55,7 +56,10 @@ class Generation(Enum):
 
     @property
     def cordons(self) -> bool:
-        """Whether, by default, the release cordons a node before deleting the node."""
+        """Whether, by default, the release cordons a node with its deletion taint, and uncordons it with the removal.
+
+        See https://github.com/kubernetes/autoscaler/pull/8183.
+        """
         return self is not Generation.V1_33
 
     @property

@@ -164,10 +164,7 @@ class ScaleDownStep(LoopStep):
         deleting_count = sum(deletion.group == group_state.id for deletion in self._state.deletions.values())
         if target_size - deleting_count <= group_state.group.min_size:
             return False
-        taints = [
-            *taints_except(node, DELETION_CANDIDATE_TAINT),
-            self._new_taint(TO_BE_DELETED_TAINT, "NoSchedule"),
-        ]
+        taints = [*taints_except(node, TO_BE_DELETED_TAINT), self._new_taint(TO_BE_DELETED_TAINT, "NoSchedule")]
         # Only some releases cordon the node. None leaves an existing cordon unchanged.
         cordon = True if self._options.generation.cordons else None
         if not self._cluster.update_node(node, taints, unschedulable=cordon):
@@ -286,5 +283,5 @@ class ScaleDownStep(LoopStep):
         """Abort a deletion, and remove the node's taint and cordon."""
         del self._state.deletions[deletion.node]
         self._state.last_failure_at = self._clock.monotonic()
-        self._cluster.update_node(node, taints_except(node, TO_BE_DELETED_TAINT), unschedulable=False)
+        self._observer.remove_deletion_taint(node)
         self.add_journal_entry("ScaleDownFailed", deletion.node, reason)
