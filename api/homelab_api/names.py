@@ -219,6 +219,8 @@ TAINT_RECLAIMED: Final = f"{GROUP}/reclaimed"
 """NoExecute, while the machine is reclaimed."""
 TAINT_RETURNING: Final = f"{GROUP}/returning"
 """NoSchedule, from the return of a reclaimed machine until it next passes the readiness gate."""
+TAINT_ON_DEMAND: Final = f"{GROUP}/on-demand"
+"""PreferNoSchedule, on the nodes of a pool with `wakeOnDemand`, unless its `preferNoSchedule` is false."""
 PROVIDER_ID_SCHEME: Final = "homelab://"
 """Prefix of the providerID that the operator sets: `homelab://<namespace>/<slot>/<claim uid>`."""
 

@@ -14,6 +14,7 @@ FIELD_DIGESTS: Final = (
     "5bb59259a3301513",  # 5
     "01573facb63a8cfb",  # 6
     "859602f86fec515a",  # 7
+    "4a5a9456fe6c2b3a",  # 8
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)

@@ -61,6 +61,7 @@ USER_KEYS = frozenset(
         "TAINT_DRAINING",
         "TAINT_RECLAIMED",
         "TAINT_RETURNING",
+        "TAINT_ON_DEMAND",
     }
 )
 """The constants whose keys users set or select on. The page describes these and only lists the others."""

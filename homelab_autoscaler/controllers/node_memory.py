@@ -1,8 +1,8 @@
 """The node memory controller: restores a machine's labels, taints and annotations, and keeps their record up to date.
 
-It also keeps those from the specs on the Node. It has its own queue and does not wait for locks, claims,
-freezes or reclaims, so that a new Node gets its metadata as early as possible, even after a manual power-on.
-See docs/design/remembered-nodes.md.
+It also keeps those from the specs, and the on-demand taint, on the Node. It has its own queue and does not wait for
+locks, claims, freezes or reclaims, so that a new Node gets its metadata as early as possible, even after a manual
+power-on. See docs/design/remembered-nodes.md.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from homelab_autoscaler.lifecycle.node.memory import (
     restore_patch,
     slot_node,
 )
-from homelab_autoscaler.lifecycle.node.patches import drift_patch
+from homelab_autoscaler.lifecycle.node.patches import drift_patch, on_demand_taint_patch
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.client import TokenBucket
 
@@ -59,7 +59,10 @@ class NodeMemoryReconciler:
             deps.node_writer.apply(node, patch)
         else:
             remember_node(deps.client, deps.recorder, snapshot)
-            if node is not None and (patch := drift_patch(node, snapshot.slot, snapshot.group, snapshot.owning_claim)):
+            if node is not None and (
+                patch := drift_patch(node, snapshot.slot, snapshot.group, snapshot.owning_claim)
+                or on_demand_taint_patch(node, snapshot.slot, snapshot.group)
+            ):
                 limit = TokenBucket(1 / _DRIFT_INTERVAL_SECONDS, _DRIFT_BURST, deps.clock)
                 if not self._drift_limits.setdefault(request, limit).try_take():
                     return Result(requeue_after=_DRIFT_INTERVAL_SECONDS)

@@ -26,6 +26,8 @@ class WakeOnDemand(KubeModel):
     """`All` replaces Cluster Autoscaler for this pool. `Pinned` wakes only for pods that are tied to one machine."""
     idle_timeout: Annotated[Duration, POSITIVE_DURATION, max_duration("720h")] = timedelta(minutes=10)
     """How long no pod must need a machine before it is powered off."""
+    prefer_no_schedule: bool = True
+    """Taints the pool's nodes with `infra.homecluster.dev/on-demand:PreferNoSchedule`, so pods prefer other nodes."""
 
 
 MAX_WAKE_NAMESPACES: Final = 256

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
 spec:
   group: infra.homecluster.dev
   names:
@@ -259,6 +259,11 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number
                         with a unit, such as 90s or 12m10s'''
                     default: 10m0s
+                  preferNoSchedule:
+                    description: Taints the pool's nodes with `infra.homecluster.dev/on-demand:PreferNoSchedule`,
+                      so pods prefer other nodes.
+                    type: boolean
+                    default: true
               ups:
                 description: Power off the machines during a power cut, and bring them back when power returns.
                 type: object

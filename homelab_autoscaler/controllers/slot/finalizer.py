@@ -22,7 +22,7 @@ from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.slot import cleanup, conditions
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
-from homelab_autoscaler.lifecycle.node.patches import cleanup_patch
+from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, on_demand_taint_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import Operation
@@ -58,6 +58,8 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         _give_up_shutdown(deps, snapshot, conflict)
     if conflict is not None or conditions.is_abandoned(slot):
         _abandon_claims(deps, snapshot)
+        if conflict is None and snapshot.node is not None and not _belongs_to_other_slot(deps, snapshot):
+            deps.node_writer.try_apply(snapshot.node, on_demand_taint_patch(snapshot.node, slot, group=None))
         _remove_finalizer(deps, slot)
         return True
     if snapshot.reclaim is not None:

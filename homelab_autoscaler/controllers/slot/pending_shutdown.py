@@ -18,7 +18,7 @@ from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
-from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
+from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
@@ -113,14 +113,14 @@ def _needs_node_cleanup(snapshot: SlotSnapshot) -> bool:
     node = snapshot.node
     if node is None or snapshot.namespace_conflict:
         return False
-    return has_drain_changes(node) or has_powered_off_taint(node) or is_suspended(node)
+    return has_drain_changes(node) or has_powered_off_taint(node) or has_on_demand_taint(node) or is_suspended(node)
 
 
 def _needs_finalizer(snapshot: SlotSnapshot, pending: PendingShutdown | None) -> bool:
     """Return whether the machine is on without a claim and so needs a shutdown, or may be on because of a claim."""
     if snapshot.owning_claim is None and snapshot.reclaim is None and snapshot.power is PowerState.ON:
         return True
-    if has_powered_off_taint(snapshot.node) and not snapshot.namespace_conflict:
+    if (has_powered_off_taint(snapshot.node) or has_on_demand_taint(snapshot.node)) and not snapshot.namespace_conflict:
         return True  # `finalizer.py` removes the taint.
     return any(claim.committed for claim in snapshot.claims) or (pending is not None and pending.is_pending)
 

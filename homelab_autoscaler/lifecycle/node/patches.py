@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
 
 _LIFECYCLE_TAINTS: Final = frozenset({names.TAINT_DRAINING, names.TAINT_RECLAIMED, names.TAINT_RETURNING})
+_OWN_TAINTS: Final = _LIFECYCLE_TAINTS | {names.TAINT_ON_DEMAND}
 _ALWAYS_REMOVABLE: Final = {
     "labels": {names.LABEL_RECLAIM_AGENT},
     "annotations": {
@@ -73,6 +74,27 @@ def drift_patch(node: CoreNode, slot: Node, group: Group | None, claim: NodeClai
     if (taints := _merge_taints(node.spec.taints, desired)) != node.spec.taints:
         patch["spec"] = {"taints": [taint.to_json() for taint in taints]}
     return patch
+
+
+def has_on_demand_taint(node: CoreNode | None) -> bool:
+    """Return whether the Node has the taint of `on_demand_taint_patch`."""
+    return node is not None and any(taint.key == names.TAINT_ON_DEMAND for taint in node.spec.taints)
+
+
+def on_demand_taint_patch(node: CoreNode, slot: Node, group: Group | None) -> JsonObject:
+    """Return a patch that adds or removes the taint that makes the scheduler prefer nodes that stay on.
+
+    The taint evicts and blocks no pod, so it does not depend on the machine's claim or power state. It is
+    removed when a deletion starts, because the slot keeps its finalizer for it, and the Group waits for that finalizer.
+    """
+    settings = None if group is None or group.deleting or slot.deleting else group.spec.wake_on_demand
+    applies = settings is not None and settings.prefer_no_schedule
+    if applies == has_on_demand_taint(node):
+        return {}
+    own = [Taint(key=names.TAINT_ON_DEMAND, effect="PreferNoSchedule")] if applies else []
+    others = [taint for taint in node.spec.taints if taint.key != names.TAINT_ON_DEMAND]
+    # It goes first, because the patches of a reclaim expect their own taint to be the last.
+    return {"spec": {"taints": [taint.to_json() for taint in (*own, *others)]}}
 
 
 def should_disable_scale_down(claim: NodeClaim | None, group: Group | None, *, scheduled: bool) -> bool:
@@ -254,12 +276,12 @@ def returning_patch(node: CoreNode) -> JsonObject:
 
 
 def cleanup_patch(node: CoreNode) -> JsonObject:
-    """Return a patch that removes the cordon and all taints that a drain, a scale-down or a reclaim added."""
+    """Return a patch that removes the on-demand taint, and the cordon and taints of a drain, scale-down or reclaim."""
     patch = undrain_patch(node)
     spec = patch.get("spec", {})
     if node.spec.unschedulable and not has_foreign_cordon(node):
         spec["unschedulable"] = None
-    taints = [taint for taint in _without_lifecycle_taints(node) if taint.key not in _AUTOSCALER_TAINTS]
+    taints = [taint for taint in node.spec.taints if taint.key not in _OWN_TAINTS | _AUTOSCALER_TAINTS]
     if taints != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in taints]
     return _without_empty({**patch, "spec": spec})
@@ -305,7 +327,7 @@ def own_removals(node: CoreNode, patch: JsonObject, own_taints: Collection[tuple
     """Return the parts of a patch that remove the operator's cordon, taints and records."""
 
     def is_own(taint: Taint) -> bool:
-        if taint.key in _LIFECYCLE_TAINTS or is_powered_off_taint(taint):
+        if taint.key in _OWN_TAINTS or is_powered_off_taint(taint):
             return True
         return (taint.key, taint.effect) in own_taints and not reserved_keys.TAINTS.is_reserved(taint.key, taint.value)
 

@@ -35,6 +35,7 @@ from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_p
 from homelab_autoscaler.lifecycle.node.patches import (
     foreign_namespace,
     labels_and_provider_id_patch,
+    on_demand_taint_patch,
     ready_patch,
     undrain_patch,
 )
@@ -137,10 +138,13 @@ def check(
 def _label_node(
     deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim, *, can_retry: bool
 ) -> str:
-    """Apply the labels, annotations and providerID. Return an error message, which is "" on success."""
+    """Apply the on-demand taint, labels, annotations and providerID. Return an error message, or "" on success."""
     if deps.protection_reason(snapshot):
         # This may end the protection.
         node = mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node) or node
+    # The node works without the taint, so a policy that denies it must not fail the startup.
+    patch = on_demand_taint_patch(node, snapshot.slot, snapshot.group)
+    node, _ = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
     patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
     return _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)[1]
 

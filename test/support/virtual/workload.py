@@ -200,7 +200,8 @@ class _Recorder:
         elif change.collection == "/nodes":
             node = change.stored.load()
             times = self._ready_times.setdefault(objects.name(node).removeprefix("node-"), [])
-            is_usable = change.type != "DELETED" and not objects.spec(node).get("taints")
+            taints = objects.spec(node).get("taints") or ()
+            is_usable = change.type != "DELETED" and all(taint["effect"] == "PreferNoSchedule" for taint in taints)
             if is_usable != len(times) % 2:
                 times.append(self.now)
 

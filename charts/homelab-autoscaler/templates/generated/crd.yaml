@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -625,6 +625,10 @@ spec:
                         - All
                         - Pinned
                       type: string
+                    preferNoSchedule:
+                      default: true
+                      description: 'Taints the pool''s nodes with `infra.homecluster.dev/on-demand:PreferNoSchedule`, so pods prefer other nodes.'
+                      type: boolean
                   type: object
                 zeroOrMaxNodeScaling:
                   description: 'Cluster Autoscaler powers on either all machines of the pool or none.'
@@ -810,7 +814,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1207,7 +1211,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1391,7 +1395,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6560,7 +6564,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6808,7 +6812,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -8439,7 +8443,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

@@ -22,6 +22,7 @@ _OUR_TAINTS: Final = {
     names.TAINT_DRAINING,
     names.TAINT_RECLAIMED,
     names.TAINT_RETURNING,
+    names.TAINT_ON_DEMAND,
     names.TAINT_TO_BE_DELETED,
     names.TAINT_DELETION_CANDIDATE,
 }

@@ -383,7 +383,7 @@ class Homelab:
 
     def takes_pods(self, machine: str) -> bool:
         node = self.cluster.node(machine)
-        if node is None or node.spec.unschedulable or node.spec.taints:
+        if node is None or node.spec.unschedulable or any(t.effect != "PreferNoSchedule" for t in node.spec.taints):
             return False
         return self.cluster.power(machine) == "up" and self.cluster.condition(node, "Ready") is not None
 

@@ -1,0 +1,218 @@
+"""The PreferNoSchedule taint that keeps pods off the machines of a pool with wake on demand."""
+
+from dataclasses import replace
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.queries import operator_writes_to
+from virtual.stalling import memory_controller_stalled
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_autoscaler.actions import reclaims
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
+from homelab_autoscaler.provider.template import template_node
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.remembered_node import RememberedNode
+
+pytestmark = pytest.mark.faults
+
+TAINT = {"key": names.TAINT_ON_DEMAND, "effect": "PreferNoSchedule"}
+
+
+@pytest.fixture(autouse=True)
+def _pool_wakes_on_demand(cluster):
+    cluster.apply_group(wakeOnDemand={"idleTimeout": "2h"}, nodeObjects="Keep")
+
+
+def taints(cluster):
+    return [taint.to_json() for taint in cluster.node().spec.taints]
+
+
+def assert_tainted_whenever_schedulable(cluster, since=0):
+    specs = [write.after["spec"] for write in cluster.writes(since) if write.after.get("kind") == "Node"]
+    schedulable = [
+        spec
+        for spec in specs
+        if "kubernetesNodeName" not in spec
+        and not spec.get("unschedulable")
+        and all(taint["effect"] == "PreferNoSchedule" for taint in spec.get("taints", ()))
+    ]
+    assert schedulable
+    assert all(spec.get("taints") == [TAINT] for spec in schedulable)
+
+
+def boot(cluster):
+    cluster.add_machine(boot_seconds=5)
+    return cluster.claim_and_wait_until_ready()
+
+
+def power_off(cluster):
+    cluster.delete_claim(boot(cluster))
+    cluster.until("off", lambda: not cluster.claims() and is_suspended(cluster.node()), step=5)
+
+
+def lose_power(cluster):
+    """Leave a Node that has no other taint or cordon of the operator, and a slot without a claim."""
+    cluster.apply_group(nodeObjects="Delete")
+    cluster.kill_operator()
+    cluster.add_machine(on=True)
+    cluster.until("registered", cluster.node)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.run(60)
+    cluster.start()
+    cluster.run(120)
+
+
+def reclaim(cluster):
+    boot(cluster)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    cluster.run(60)
+
+
+def configure(cluster, **options):
+    cluster.assembly = replace(cluster.assembly, **options)
+    cluster.restart()
+
+
+def move_slot(cluster):
+    cluster.apply_group("other", nodeObjects="Keep")
+    cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "other"}}}))
+
+
+def delete_slot(cluster):
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, step=5)
+
+
+def abandon_slot(cluster):
+    cluster.kill_operator()
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
+    cluster.client.delete(Node, "m", NAMESPACE)
+    cluster.start()
+
+
+@pytest.mark.requirement("NODEMETA-18")
+@pytest.mark.parametrize("pods", ["All", "Pinned"])
+def test_new_node_is_tainted_before_it_accepts_pods(cluster, pods):
+    cluster.apply_group(wakeOnDemand={"pods": pods})
+    boot(cluster)
+    assert_tainted_whenever_schedulable(cluster)
+
+
+@pytest.mark.requirement("NODEMETA-18")
+def test_readiness_gate_taints_kept_node_before_the_uncordon(cluster):
+    cluster.apply_group(wakeOnDemand={"preferNoSchedule": False})
+    power_off(cluster)
+    since = cluster.writes()[-1].revision
+    with memory_controller_stalled(cluster):
+        cluster.apply_group(wakeOnDemand={"preferNoSchedule": True})
+        cluster.claim_and_wait_until_ready()
+        cluster.run(5)
+    assert_tainted_whenever_schedulable(cluster, since)
+
+
+@pytest.mark.requirement("NODEMETA-18")
+def test_machine_that_is_powered_on_manually_is_tainted_before_it_accepts_pods(cluster):
+    cluster.add_machine(boot_seconds=5)
+    cluster.run(5)
+    cluster.press_power_button()
+    cluster.run(20)
+    assert_tainted_whenever_schedulable(cluster)
+
+
+@pytest.mark.requirement("NODEMETA-18")
+def test_adopted_machine_is_tainted(cluster):
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, create_slot=False)
+    cluster.until("registered", cluster.node)
+    cluster.client.create_json(Node, cluster.slot_body("m"), NAMESPACE)
+    cluster.until("adopted", lambda: [claim.phase for claim in cluster.claims()] == ["ready"])
+    assert taints(cluster) == [TAINT]
+
+
+@pytest.mark.requirement("NODEMETA-18")
+def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
+    reclaim(cluster)
+    reclaims.return_machine(Actor(cluster.client, cluster.clock), cluster.slot())
+    cluster.run(10)
+    since = cluster.writes()[-1].revision
+    cluster.claim_and_wait_until_ready()
+    cluster.run(5)
+    assert_tainted_whenever_schedulable(cluster, since)
+
+
+@pytest.mark.requirement("NODEMETA-18")
+@pytest.mark.parametrize("prepare", [boot, power_off, reclaim])
+def test_removed_taint_is_restored_with_one_write(cluster, prepare):
+    prepare(cluster)
+    cluster.run(30)
+    others = [taint for taint in taints(cluster) if taint != TAINT]
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"taints": others}}))
+    since = cluster.writes()[-1].revision
+    cluster.run(600)
+    cluster.restart()
+    cluster.run(60)
+    assert TAINT in taints(cluster)
+    assert len(operator_writes_to(cluster, CoreNode, "node-m", since)) == 1
+
+
+@pytest.mark.requirement("NODEMETA-18")
+def test_taint_is_neither_remembered_nor_in_the_template(cluster):
+    boot(cluster)
+    cluster.run(10)
+    assert RememberedNode.read(cluster.slot()).taints == []
+    assert not template_node(cluster.get(Group, "pool"), [cluster.slot()], []).spec.taints
+
+
+@pytest.mark.requirement("NODEMETA-18")
+def test_machine_becomes_ready_if_the_taint_is_denied(cluster):
+    def deny_taint(_request, body):
+        if isinstance(body, dict) and TAINT in (body.get("spec", {}).get("taints") or ()):
+            raise ForbiddenError("taints cannot be changed", status=403)
+
+    cluster.operator.client.before_request(deny_taint)
+    boot(cluster)
+    assert taints(cluster) == []
+
+
+@pytest.mark.requirement("NODEMETA-19")
+@pytest.mark.parametrize("prepare", [boot, power_off, lose_power, reclaim])
+@pytest.mark.parametrize(
+    "change",
+    [
+        pytest.param(lambda cluster: cluster.apply_group(wakeOnDemand={"preferNoSchedule": False}), id="turned_off"),
+        pytest.param(lambda cluster: cluster.apply_group(wakeOnDemand=None), id="no_wake_on_demand"),
+        pytest.param(lambda cluster: cluster.client.delete(Group, "pool", NAMESPACE), id="delete_group"),
+        pytest.param(lambda cluster: configure(cluster, allowed_nodes=("other",)), id="protected"),
+        move_slot,
+        delete_slot,
+        abandon_slot,
+    ],
+)
+def test_taint_is_removed_when_it_no_longer_applies(cluster, prepare, change):
+    prepare(cluster)
+    assert TAINT in taints(cluster)
+    change(cluster)
+    cluster.run(10)
+    assert TAINT not in taints(cluster)
+
+
+@pytest.mark.requirement("NODEMETA-19")
+def test_taint_of_machine_that_is_off_does_not_block_deletion_of_its_group(cluster):
+    lose_power(cluster)
+    cluster.client.delete(Group, "pool", NAMESPACE)
+    cluster.until("the Group is gone", lambda: cluster.get(Group, "pool") is None, within=60)
+
+
+@pytest.mark.requirement("NODEMETA-19")
+@pytest.mark.parametrize("is_tainted", [False, True])
+def test_dry_run_does_not_change_the_taint(cluster, is_tainted):
+    cluster.apply_group(wakeOnDemand={"preferNoSchedule": is_tainted})
+    boot(cluster)
+    configure(cluster, dry_run=True)
+    cluster.apply_group(wakeOnDemand={"preferNoSchedule": not is_tainted})
+    cluster.run(60)
+    assert (TAINT in taints(cluster)) == is_tainted
