@@ -12,6 +12,7 @@ from homelab_api.quantity import valid_quantities
 from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
 from homelab_autoscaler.demand.pod_fit.needs import to_amount
 from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME
+from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
 from homelab_autoscaler.slot.remembered_node import RememberedNode
@@ -134,8 +135,8 @@ def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: Rem
 
 def _expected_taints(slot: Node, group: Group, node: CoreNode | None, known: RememberedNode | None) -> list[Taint]:
     taints = permanent_taints(group, [slot], known.taints if known else None)
-    if node is not None and node.spec.unschedulable and names.ANNOTATION_CORDONED_BY not in node.metadata.annotations:
-        taints.append(_CORDON)  # The operator removes only its own cordon.
+    if node is not None and has_foreign_cordon(node):
+        taints.append(_CORDON)  # The readiness gate removes any other cordon.
     return taints
 
 

@@ -2,10 +2,11 @@
 
 import pytest
 from virtual.autoscaler import VirtualAutoscaler
+from virtual.pending_pods import create_pending_pod
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, Generation
@@ -106,6 +107,32 @@ def test_node_that_user_cordons_again_while_off_is_not_offered(cluster, is_scale
     change_spec(cluster, "m", unschedulable=None)
     change_spec(cluster, "m", unschedulable=True)
     assert not cluster.increase_size()
+
+
+@pytest.mark.requirement("FIT-5", "STORAGE-7")
+@pytest.mark.parametrize(
+    ("generation", "is_cordoned_by_user"),
+    [(Generation.V1_33, False), (Generation.V1_34_1, False), (Generation.V1_34_1, True)],
+)
+def test_tied_pod_wakes_machine_after_scale_down_unless_user_cordoned_it(cluster, generation, is_cordoned_by_user):
+    cluster.apply_group(wakeOnDemand={"pods": "Pinned"})
+    boot(cluster)
+    if is_cordoned_by_user:
+        change_spec(cluster, "m", unschedulable=True)
+    times = AutoscalerDurations(scale_down_unneeded_time=20)
+    autoscaler = VirtualAutoscaler(cluster, AutoscalerOptions(generation=generation, times=times))
+    autoscaler.until("tainted for deletion", lambda: autoscaler.journal("ScaleDownStarted"))
+    assert cluster.node().spec.unschedulable == generation.cordons
+    autoscaler.until("off", lambda: is_suspended(cluster.node()) and not cluster.claims())
+
+    create_pending_pod(cluster.client, "tied", nodeSelector={names.LABEL_HOSTNAME: "node-m"})
+    if is_cordoned_by_user:
+        cluster.run(60)
+        assert (cluster.claims(), cluster.node().spec.unschedulable) == ([], True)
+        change_spec(cluster, "m", unschedulable=None)
+    autoscaler.until("the pod runs", lambda: cluster.get(Pod, "tied").status.phase == "Running", within=120)
+    assert [claim.spec.request.call for claim in cluster.claims()] == [Call.WAKE_ON_DEMAND]
+    assert [taint["key"] for taint in taints_of(cluster, "m")] == [names.TAINT_ON_DEMAND]
 
 
 @pytest.mark.requirement("STORAGE-11")
