@@ -5,10 +5,11 @@ from urllib.parse import urlsplit
 
 import pytest
 from devices.upsd import Upsd
-from environments.machines import GROUP
+from environments.machines import GROUP, set_power_manually
 from environments.pool import GROUPS
 from environments.workload import NAMESPACE
 
+from homelab_api import names
 from homelab_api.meta import format_time
 from kube_sandbox.apimachinery.objects import condition_is, uid
 
@@ -45,6 +46,47 @@ def test_pod_with_a_local_volume_wakes_only_its_own_machine(pool, installation, 
     wake()  # The scheduler now sees a cordoned and tainted node.
     assert uid(machine.node()) == node_uid
     assert (pool.commands(machine), pool.commands(other)) == (["on", "off", "on"], [])
+
+
+@pytest.fixture
+def always_on(pool, machines):
+    """A running machine without a slot. Request it before `workload`, whose cleanup needs this machine's kubelet."""
+    set_power_manually(machines[1], on=True)
+    yield machines[1]
+    set_power_manually(machines[1], on=False)
+
+
+@pytest.mark.kubelet
+def test_woken_machine_powers_off_despite_a_rollout_and_a_cron_job(
+    pool, always_on, installation, cluster, workload, machines
+):
+    machine = machines[0]
+    pool.define(machine)
+    cluster.patch(POOL, {"spec": {"wakeOnDemand": {"idleTimeout": "5s"}}})
+    workload.pin_to(machine.node_name)  # Both machines have the same size.
+    workload.scale(1)
+    assert pool.until_ready(machine)["spec"]["request"]["call"] == "WakeOnDemand"
+    taint = {"key": names.TAINT_ON_DEMAND, "effect": "PreferNoSchedule"}
+    assert taint in machine.node()["spec"]["taints"]
+
+    # All small pods prefer the woken machine, so only the taint keeps them away. One tolerates it.
+    workload.create_cron_job("report", machine.node_name)
+    workload.create_small_deployment("web", machine.node_name)
+    workload.roll_out("web")
+    workload.create_small_deployment("cache", machine.node_name, tolerations=[taint | {"operator": "Exists"}])
+    web = workload.running("web")
+    assert list(web.values()) == [always_on.node_name]
+    assert list(workload.running("cache").values()) == [machine.node_name]
+    cluster.until("a Job has finished", workload.job_results)
+
+    workload.scale(0)
+    pool.until_off(machine)
+    cluster.until("cache has moved", lambda: list(workload.running("cache").values()) == [always_on.node_name])
+    assert workload.running("web") == web
+    assert all(workload.job_results())
+    assert {pod["spec"].get("nodeName") for pod in workload.pods("report")} - {None} == {always_on.node_name}
+    assert pool.commands(machine) == ["on", "off"]
+    installation.doctor()
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""A Deployment in which every pod needs a whole machine of the pool."""
+"""A Deployment in which every pod needs a whole machine of the pool, and small applications that run beside it."""
 
 from installed.cluster import RESTRICTED_SECURITY_CONTEXT
 
@@ -12,8 +12,13 @@ NAMESPACE = "homelab-e2e"
 _NAME = "work"
 _LABELS = {"app": _NAME}
 _DEPLOYMENTS = f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments"
+_BATCH = f"/apis/batch/v1/namespaces/{NAMESPACE}"
 _VOLUME = f"/api/v1/persistentvolumes/{NAMESPACE}"
 _PDBS = f"/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets"
+
+
+def _on_node(name: str) -> dict:
+    return {"matchExpressions": [{"key": names.LABEL_HOSTNAME, "operator": "In", "values": [name]}]}
 
 
 class Workload:
@@ -42,12 +47,11 @@ class Workload:
 
     def mount_local_volume(self, node_name: str, directory: str) -> str:
         """Give the pods a local volume, to which each appends its name. Return the path of the PersistentVolume."""
-        on_node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node_name]}]}
         shared = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
         volume = {
             "capacity": {"storage": "1Mi"},
             "local": {"path": directory},
-            "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [_on_node(node_name)]}},
         }
         claim = {"volumeName": NAMESPACE, "resources": {"requests": {"storage": "1Mi"}}}
         self._cluster.create("/api/v1/persistentvolumes", {"metadata": {"name": NAMESPACE}, "spec": shared | volume})
@@ -64,6 +68,50 @@ class Workload:
         self._cluster.patch(f"{_DEPLOYMENTS}/{_NAME}", {"spec": {"template": {"spec": pod}}})
         return _VOLUME
 
+    def pin_to(self, node_name: str) -> None:
+        pod = {"nodeSelector": {names.LABEL_HOSTNAME: node_name}}
+        self._cluster.patch(f"{_DEPLOYMENTS}/{_NAME}", {"spec": {"template": {"spec": pod}}})
+
+    def create_small_deployment(self, app: str, preferred_node: str, **pod) -> None:
+        """Create a Deployment with one small pod that has an emptyDir. `pod` has further fields of the pod's spec."""
+        template = self._small_template(app, preferred_node, self._container["command"], **pod)
+        template["spec"]["containers"][0]["volumeMounts"] = [{"name": "scratch", "mountPath": "/scratch"}]
+        template["spec"]["volumes"] = [{"name": "scratch", "emptyDir": {}}]
+        spec = {"replicas": 1, "selector": {"matchLabels": {"app": app}}, "template": template}
+        self._cluster.create(_DEPLOYMENTS, {"metadata": {"name": app}, "spec": spec})
+        self._cluster.until(f"{app} runs", lambda: self.running(app))
+
+    def roll_out(self, app: str) -> None:
+        """Change the pod template of a Deployment, and wait until only new pods run."""
+        old = self.running(app).keys()
+        template = {"metadata": {"annotations": {"example.com/replaces": ",".join(old)}}}
+        self._cluster.patch(f"{_DEPLOYMENTS}/{app}", {"spec": {"template": template}})
+        self._cluster.until(f"{app} is rolled out", lambda: (pods := self.running(app)) and old.isdisjoint(pods))
+
+    def create_cron_job(self, app: str, preferred_node: str) -> None:
+        """Run a small Job every minute. All Jobs are kept, and an eviction makes a Job fail."""
+        command = ["python", "-c", "import time; time.sleep(10)"]
+        job = {"backoffLimit": 0, "template": self._small_template(app, preferred_node, command, restartPolicy="Never")}
+        limits = {"successfulJobsHistoryLimit": 100, "failedJobsHistoryLimit": 100}
+        spec = {"schedule": "* * * * *", "jobTemplate": {"spec": job}, **limits}
+        self._cluster.create(f"{_BATCH}/cronjobs", {"metadata": {"name": app}, "spec": spec})
+
+    def job_results(self) -> list[bool]:
+        """Return for each finished Job whether it succeeded."""
+        jobs = self._cluster.items(f"{_BATCH}/jobs")
+        return [
+            condition_is(job, "Complete")
+            for job in jobs
+            if condition_is(job, "Complete") or condition_is(job, "Failed")
+        ]
+
+    def _small_template(self, app: str, preferred_node: str, command: list[str], **pod) -> dict:
+        container = self._container | {"command": command, "resources": {"requests": {"cpu": "10m"}}}
+        preferred = [{"weight": 100, "preference": _on_node(preferred_node)}]
+        affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
+        spec = {"affinity": affinity, "terminationGracePeriodSeconds": 1, "containers": [container], **pod}
+        return {"metadata": {"labels": {"app": app}}, "spec": spec}
+
     def set_replicas(self, replicas: int) -> None:
         self._cluster.patch(f"{_DEPLOYMENTS}/{_NAME}/scale", {"spec": {"replicas": replicas}})
 
@@ -72,11 +120,14 @@ class Workload:
         self.set_replicas(replicas)
         self._cluster.until(f"{replicas} pods run", lambda: len(self.running()) == replicas)
 
-    def running(self) -> dict[str, str]:
-        """Return the Node of each pod that is ready and not terminating, by pod name."""
+    def pods(self, app: str) -> list[dict]:
+        return self._cluster.items(f"/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=app%3D{app}")
+
+    def running(self, app: str = _NAME) -> dict[str, str]:
+        """Return the Node of each pod of `app` that is ready and not terminating, by pod name."""
         return {
             pod["metadata"]["name"]: pod["spec"]["nodeName"]
-            for pod in self._cluster.items(f"/api/v1/namespaces/{NAMESPACE}/pods")
+            for pod in self.pods(app)
             if condition_is(pod, "Ready") and "deletionTimestamp" not in pod["metadata"]
         }
 
