@@ -116,6 +116,8 @@ class WakeOnDemand(KubeModel):
 
     A PodDisruptionBudget and the annotation `cluster-autoscaler.kubernetes.io/safe-to-evict: "false"` still apply.
     """
+    prefer_no_schedule: bool = True
+    """Taints the pool's nodes with `infra.homecluster.dev/on-demand:PreferNoSchedule`, so pods prefer other nodes."""
 
 
 MAX_WAKE_NAMESPACES: Final = 256

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
 spec:
   group: infra.homecluster.dev
   names:
@@ -368,6 +368,11 @@ spec:
                           In or Exists'
                     x-kubernetes-list-type: atomic
                     maxItems: 32
+                  preferNoSchedule:
+                    description: Taints the pool's nodes with `infra.homecluster.dev/on-demand:PreferNoSchedule`,
+                      so pods prefer other nodes.
+                    type: boolean
+                    default: true
               ups:
                 description: Power off the machines during a power cut, and bring them back when power returns.
                 type: object

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -714,6 +714,10 @@ spec:
                         - All
                         - Pinned
                       type: string
+                    preferNoSchedule:
+                      default: true
+                      description: 'Taints the pool''s nodes with `infra.homecluster.dev/on-demand:PreferNoSchedule`, so pods prefer other nodes.'
+                      type: boolean
                   type: object
                 zeroOrMaxNodeScaling:
                   description: 'Cluster Autoscaler powers on either all machines of the pool or none.'
@@ -899,7 +903,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1309,7 +1313,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1493,7 +1497,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6662,7 +6666,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6910,7 +6914,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -8541,7 +8545,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '7'
+    homelab-autoscaler.dev/schema: '8'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
