@@ -5,13 +5,12 @@ Set FIT_CASES for more cases, and FIT_FIRST to start at another seed.
 
 import asyncio
 import os
-import subprocess
 from collections import Counter
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 import yaml
+from kube_scheduler import running_scheduler
 from scheduling_cases import RUNTIME_CLASS, Case
 
 from homelab_api.core import CoreNode, PersistentVolume, PersistentVolumeClaim, StorageClass
@@ -68,25 +67,6 @@ async def predict(api):
             is_modelled = not (needs.unmodelled or room.repelled)
             answers[pod.name] = why_unfit(needs, room), why_uncertain(needs, pod.metadata.labels, room), is_modelled
     return answers
-
-
-@contextmanager
-def running_scheduler(assets, kubeconfig, folder):
-    config = {
-        "apiVersion": "kubescheduler.config.k8s.io/v1",
-        "kind": "KubeSchedulerConfiguration",
-        "clientConnection": {"kubeconfig": str(kubeconfig), "qps": 1000, "burst": 1000},
-        "leaderElection": {"leaderElect": False},
-        # No controller binds volumes here, so the scheduler must not wait for one after it has chosen a node.
-        "profiles": [{"plugins": {"preBind": {"disabled": [{"name": "VolumeBinding"}]}}}],
-    }
-    (folder / "config.yaml").write_text(yaml.safe_dump(config))
-    command = [assets / "kube-scheduler", f"--config={folder / 'config.yaml'}", "--secure-port=0"]
-    with subprocess.Popen(command) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 async def verdicts(api, scheduler, names):

@@ -1,1 +1,1 @@
-"""A minimal scheduler. `fit.py` filters and scores nodes, and `scheduler.py` binds pods and reports failures."""
+"""A minimal scheduler. `fit.py` filters nodes, `score.py` ranks them, and `scheduler.py` binds pods."""

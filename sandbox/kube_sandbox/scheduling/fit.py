@@ -1,105 +1,23 @@
-"""Pure functions that decide whether a pod fits on a node and pick the best node.
+"""Pure functions that decide on which nodes a pod fits, and select one of them.
 
 The checks cover cordoning, taints, node selectors, required node affinity, host ports, resource requests, the node
-affinity of volumes, and required pod affinity and anti-affinity within a namespace.
+affinity of volumes, required topology spread, and required pod affinity and anti-affinity.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass, field
-from fractions import Fraction
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from kube_sandbox.apimachinery import objects, taints
-from kube_sandbox.apimachinery.quantity import parse_quantity
+from kube_sandbox.scheduling.nodes import PODS, footprint
+from kube_sandbox.scheduling.score import best_nodes
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
     from kube_sandbox.apimachinery.types import JsonObject
-
-Resources = dict[str, Fraction]
-
-_PODS: Final = "pods"
-
-
-def pod_requests(pod: JsonObject) -> Resources:
-    """Return a pod's effective resource requests, including a `pods` count of 1.
-
-    For each resource this is the peak over the pod's life, or the pod-level request if there is one, plus the overhead.
-    """
-    spec = objects.spec(pod)
-    running: Resources = {}
-    peaks = []
-    for container in spec.get("initContainers") or []:
-        peaks.append(_add(running, _container_requests(container)))
-        if container.get("restartPolicy") == "Always":  # A sidecar keeps running.
-            running = peaks[-1]
-    for container in spec.get("containers") or []:
-        running = _add(running, _container_requests(container))
-    peaks.append(running)
-    requests = {name: max(peak.get(name, Fraction(0)) for peak in peaks) for name in set().union(*peaks)}
-    requests |= _parse_all((spec.get("resources") or {}).get("requests") or {})
-    return _add(requests, _parse_all({**(spec.get("overhead") or {}), _PODS: "1"}))
-
-
-def _add(first: Resources, second: Resources) -> Resources:
-    return first | {name: first.get(name, Fraction(0)) + value for name, value in second.items()}
-
-
-def _parse_all(quantities: JsonObject) -> Resources:
-    return {name: parse_quantity(text) for name, text in quantities.items()}
-
-
-def _container_requests(container: JsonObject) -> Resources:
-    resources = container.get("resources") or {}
-    # A limit without a request acts as the request. The API server sets this default, but callers may pass a pod that
-    # was never stored there.
-    return _parse_all({**(resources.get("limits") or {}), **(resources.get("requests") or {})})
-
-
-@dataclass(frozen=True)
-class NodeState:
-    """A node and the resources in use on it.
-
-    Attributes:
-        node: The Node object.
-        used: The total requests of the unfinished pods that are bound to the node.
-        pods: Those pods.
-    """
-
-    node: JsonObject
-    used: Resources = field(default_factory=dict)
-    pods: tuple[JsonObject, ...] = ()
-
-    @property
-    def allocatable(self) -> Resources:
-        """The resources available to pods. Falls back to the capacity for resources without an allocatable value."""
-        status = objects.status(self.node)
-        return _parse_all({**(status.get("capacity") or {}), **(status.get("allocatable") or {})})
-
-    def with_pod(self, pod: JsonObject) -> NodeState:
-        """Return the state after binding a pod."""
-        return NodeState(self.node, _add(self.used, pod_requests(pod)), (*self.pods, pod))
-
-    def free_fraction(self) -> Fraction:
-        """Return the free fraction of CPU or memory, whichever is smaller. Higher is better for a new pod."""
-        fractions = []
-        for name in ("cpu", "memory"):
-            total = self.allocatable.get(name, Fraction(0))
-            if total > 0:
-                fractions.append((total - self.used.get(name, Fraction(0))) / total)
-        return min(fractions, default=Fraction(0))
-
-
-def node_state(node: JsonObject, pods: Iterable[JsonObject]) -> NodeState:
-    """Return the state of a node that runs these pods. Finished pods use no resources."""
-    state = NodeState(node)
-    for pod in pods:
-        if not objects.is_finished_pod(pod):
-            state = state.with_pod(pod)
-    return state
+    from kube_sandbox.scheduling.nodes import NodeState
 
 
 def unfit_reasons(pod: JsonObject, state: NodeState) -> list[str]:
@@ -110,7 +28,7 @@ def unfit_reasons(pod: JsonObject, state: NodeState) -> list[str]:
     cordon = {"key": taints.UNSCHEDULABLE, "effect": "NoSchedule"}
     if objects.spec(node).get("unschedulable") and taints.first_untolerated([cordon], tolerations, {"NoSchedule"}):
         return ["node(s) were unschedulable"]
-    blocking = taints.first_untolerated(taints.taints_of(node), tolerations, {"NoSchedule", "NoExecute"})
+    blocking = _blocking_taint(pod, node)
     if blocking is not None:
         value = f": {blocking['value']}" if blocking.get("value") else ": "
         return [f"node(s) had untolerated taint {{{blocking['key']}{value}}}"]
@@ -120,10 +38,14 @@ def unfit_reasons(pod: JsonObject, state: NodeState) -> list[str]:
         return ["node(s) didn't have free ports for the requested pod ports"]
     allocatable = state.allocatable
     reasons = []
-    for name, requested in sorted(pod_requests(pod).items()):
-        if requested > 0 and state.used.get(name, Fraction(0)) + requested > allocatable.get(name, Fraction(0)):
-            reasons.append("Too many pods" if name == _PODS else f"Insufficient {name}")
+    for name, requested in sorted(footprint(pod).requests.items()):
+        if requested > 0 and state.used.get(name, 0) + requested > allocatable.get(name, 0):
+            reasons.append("Too many pods" if name == PODS else f"Insufficient {name}")
     return reasons
+
+
+def _blocking_taint(pod: JsonObject, node: JsonObject) -> JsonObject | None:
+    return taints.first_untolerated(taints.taints_of(node), taints.tolerations_of(pod), {"NoSchedule", "NoExecute"})
 
 
 def _host_ports(pod: JsonObject) -> set[tuple[int, str]]:
@@ -139,24 +61,69 @@ def _volume_reasons(volumes: Iterable[JsonObject], node: JsonObject) -> list[str
     return ["node(s) didn't match PersistentVolume's node affinity"]
 
 
-def _pod_affinity_reasons(pod: JsonObject, node: JsonObject, states: Sequence[NodeState]) -> list[str]:
-    def is_met(term: JsonObject) -> bool:
-        key, labels = term["topologyKey"], objects.labels(node)
-        nearby = (state for state in states if key in labels and objects.labels(state.node).get(key) == labels[key])
-        return any(is_selected(term, other) for state in nearby for other in state.pods)
-
-    def is_selected(term: JsonObject, other: JsonObject) -> bool:
-        is_same_namespace = objects.namespace(other) == objects.namespace(pod)
-        return is_same_namespace and objects.selector_matches(term.get("labelSelector"), objects.labels(other))
-
-    def is_first_of_its_group(term: JsonObject) -> bool:
-        return is_selected(term, pod) and not any(is_selected(term, other) for state in states for other in state.pods)
-
-    if not all(is_met(term) or is_first_of_its_group(term) for term in _required(pod, "podAffinity") or []):
-        return ["node(s) didn't match pod affinity rules"]
-    if any(map(is_met, _required(pod, "podAntiAffinity") or [])):
-        return ["node(s) didn't match pod anti-affinity rules"]
+def _spread_reasons(pod: JsonObject, node: JsonObject, states: Sequence[NodeState]) -> list[str]:
+    constraints = objects.spec(pod).get("topologySpreadConstraints") or []
+    constraints = [entry for entry in constraints if entry["whenUnsatisfiable"] == "DoNotSchedule"]
+    keys, labels = {entry["topologyKey"] for entry in constraints}, objects.labels(node)
+    if not keys <= labels.keys():
+        return ["node(s) didn't match pod topology spread constraints (missing required label)"]
+    for constraint in constraints:
+        key = constraint["topologyKey"]
+        counts: Counter[str] = Counter()
+        for state in states:
+            if keys <= objects.labels(state.node).keys() and _is_counted_for_spread(constraint, pod, state.node):
+                counts[objects.labels(state.node)[key]] += sum(_is_peer(constraint, pod, item) for item in state.pods)
+        fewest = min(counts.values()) if len(counts) >= (constraint.get("minDomains") or 1) else 0
+        if counts[labels[key]] + _is_peer(constraint, pod, pod) - fewest > constraint["maxSkew"]:
+            return ["node(s) didn't match pod topology spread constraints"]
     return []
+
+
+def _is_counted_for_spread(constraint: JsonObject, pod: JsonObject, node: JsonObject) -> bool:
+    if constraint.get("nodeAffinityPolicy") != "Ignore" and not _matches_node_affinity(pod, node):
+        return False
+    return constraint.get("nodeTaintsPolicy") != "Honor" or _blocking_taint(pod, node) is None
+
+
+def _is_peer(constraint: JsonObject, pod: JsonObject, other: JsonObject) -> bool:
+    """Return whether `other` counts towards the pod's spread. Unlike anti-affinity, spread ignores terminating pods."""
+    return _term_selects(constraint, pod, other) and not objects.is_deleting(other)
+
+
+def _pod_affinity_reasons(pod: JsonObject, node: JsonObject, states: Sequence[NodeState]) -> list[str]:
+    def in_same_domain(term: JsonObject) -> Iterator[NodeState]:
+        return (state for state in states if _share_domain(term, node, state.node))
+
+    def is_met(term: JsonObject, among: Iterable[NodeState]) -> bool:
+        return any(_term_selects(term, pod, other) for state in among for other in state.pods)
+
+    for term in _required(pod, "podAffinity") or []:
+        is_first_of_its_group = _term_selects(term, pod, pod) and not is_met(term, states)
+        if not is_first_of_its_group and not is_met(term, in_same_domain(term)):
+            return ["node(s) didn't match pod affinity rules"]
+    if any(is_met(term, in_same_domain(term)) for term in _required(pod, "podAntiAffinity") or []):
+        return ["node(s) didn't match pod anti-affinity rules"]
+    for state in states:
+        for other in state.pods_with_affinity:
+            for term in _required(other, "podAntiAffinity") or []:
+                if _share_domain(term, node, state.node) and _term_selects(term, other, pod):
+                    return ["node(s) didn't satisfy existing pods anti-affinity rules"]
+    return []
+
+
+def _share_domain(term: JsonObject, first: JsonObject, second: JsonObject) -> bool:
+    value = objects.labels(first).get(term["topologyKey"])
+    return value is not None and value == objects.labels(second).get(term["topologyKey"])
+
+
+def _term_selects(term: JsonObject, owner: JsonObject, other: JsonObject) -> bool:
+    """Return whether an affinity term or a spread constraint of the pod `owner` selects the pod `other`."""
+    if objects.namespace(other) not in (term.get("namespaces") or [objects.namespace(owner)]):
+        return False
+    own, labels = objects.labels(owner), objects.labels(other)
+    return objects.selector_matches(term.get("labelSelector"), labels) and all(
+        labels.get(key) == own[key] for key in term.get("matchLabelKeys") or [] if key in own
+    )
 
 
 def _required(pod: JsonObject, kind: str) -> Any:
@@ -191,30 +158,39 @@ def _term_matches(term: JsonObject, node: JsonObject, labels: dict[str, str]) ->
     )
 
 
-def select_node(
+def filter_nodes(
     pod: JsonObject, states: Sequence[NodeState], volumes: Sequence[JsonObject] = ()
-) -> tuple[NodeState | None, str]:
-    """Select a node for a pod that uses these PersistentVolumes.
-
-    The fitting node with the largest free fraction wins. Ties are broken by name, so the result is deterministic.
-
-    Returns:
-        The node's state and an empty string, or None and a message such as `0/3 nodes are available: 3 Insufficient
-        cpu.`
-    """
+) -> tuple[list[NodeState], Counter[str]]:
+    """Return the nodes that fit a pod with these PersistentVolumes, and how many nodes each reason excluded."""
     fitting: list[NodeState] = []
     reasons: Counter[str] = Counter()
     for state in states:
         node_reasons = (
             unfit_reasons(pod, state)
             or _volume_reasons(volumes, state.node)
+            or _spread_reasons(pod, state.node, states)
             or _pod_affinity_reasons(pod, state.node, states)
         )
         reasons.update(node_reasons)
         if not node_reasons:
             fitting.append(state)
+    return fitting, reasons
+
+
+def select_node(
+    pod: JsonObject, states: Sequence[NodeState], volumes: Sequence[JsonObject] = ()
+) -> tuple[NodeState | None, str]:
+    """Select a node for a pod that uses these PersistentVolumes.
+
+    The fitting node with the highest score wins. kube-scheduler breaks ties at random, but here the first name wins.
+
+    Returns:
+        The node's state and an empty string, or None and a message such as `0/3 nodes are available: 3 Insufficient
+        cpu.`
+    """
+    fitting, reasons = filter_nodes(pod, states, volumes)
     if fitting:
-        return min(fitting, key=lambda state: (-state.free_fraction(), objects.name(state.node))), ""
+        return min(best_nodes(pod, fitting), key=lambda state: objects.name(state.node)), ""
     if not states:
         return None, "no nodes available to schedule pods"
     summary = ", ".join(sorted(f"{node_count} {reason}" for reason, node_count in reasons.items()))

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Final, Literal
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import STRATEGIC_PATCH
 from kube_sandbox.framework.controller import Controller
-from kube_sandbox.scheduling.fit import node_state, select_node
+from kube_sandbox.scheduling.fit import select_node
+from kube_sandbox.scheduling.nodes import node_state
 
 if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
@@ -23,8 +24,9 @@ _QUEUE_KEY: Final = "round"
 class Scheduler(Controller[Literal["round"]]):
     """Tries to schedule all pending pods whenever a relevant pod, node or volume changes.
 
-    Not simulated: preemption, preferred affinity, the anti-affinity of running pods, topology spread, and the binding
-    of volumes. A PersistentVolumeClaim counts as bound if it has a `volumeName`.
+    Not simulated: preemption, preferred affinity, preferred topology spread (including the default that spreads the
+    replicas of a controller), image locality, `namespaceSelector` and `mismatchLabelKeys` in pod affinity, and the
+    binding of volumes. A PersistentVolumeClaim counts as bound if it has a `volumeName`.
     """
 
     component = SCHEDULER_NAME
@@ -48,7 +50,8 @@ class Scheduler(Controller[Literal["round"]]):
         became_pending = new is not None and _needs_scheduling(new) and (old is None or not _needs_scheduling(old))
         # A pod that leaves frees resources. A pod that arrives may satisfy the affinity of a pending pod.
         arrived_or_left = (old is not None and _occupies_node(old)) != (new is not None and _occupies_node(new))
-        if became_pending or arrived_or_left:
+        # A terminating pod no longer counts for topology spread.
+        if became_pending or arrived_or_left or (new is not None and objects.is_deleting(new)):
             self.queue.add(_QUEUE_KEY)
 
     async def sync(self, key: Literal["round"]) -> float | None:

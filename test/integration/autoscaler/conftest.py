@@ -24,7 +24,8 @@ from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_simulation.autoscaler.loop import Autoscaler
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, Generation
 from homelab_simulation.autoscaler.provider_client import ProviderClient
-from kube_sandbox.scheduling.fit import node_state, select_node
+from kube_sandbox.scheduling.fit import select_node
+from kube_sandbox.scheduling.nodes import node_state
 
 
 class MemoryCluster:

@@ -3,7 +3,8 @@ from fractions import Fraction
 import pytest
 
 from kube_sandbox.apimachinery.quantity import parse_quantity
-from kube_sandbox.scheduling.fit import node_state, pod_requests, select_node, unfit_reasons
+from kube_sandbox.scheduling.fit import select_node, unfit_reasons
+from kube_sandbox.scheduling.nodes import footprint, node_state
 
 
 def node(name="n1", labels=None, taints=(), *, unschedulable=False, **allocatable):
@@ -19,6 +20,10 @@ def pod(cpu=None, memory=None, **spec):
     requests = {key: value for key, value in {"cpu": cpu, "memory": memory}.items() if value}
     containers = [{"name": "c", "resources": {"requests": requests}}]
     return {"metadata": {"name": "p", "namespace": "n"}, "spec": {"containers": containers, **spec}}
+
+
+def pod_requests(body):
+    return {name: amount / 1000 for name, amount in footprint(body).requests.items()}
 
 
 def affinity(*terms):
@@ -165,6 +170,14 @@ def test_least_allocated_node_is_chosen_and_name_breaks_ties():
     assert (
         select_node(pod("1"), [node_state(node("y"), []), node_state(node("x"), [])])[0].node["metadata"]["name"] == "x"
     )
+
+
+def test_prefer_no_schedule_taint_outweighs_free_resources():
+    busy = node_state(node("a"), [pod("3")])
+    tainted = node_state(node("b", taints=[{"key": "k", "effect": "PreferNoSchedule"}]), [])
+    assert select_node(pod("1"), [busy, tainted])[0] is busy
+    assert select_node(pod("2"), [busy, tainted])[0] is tainted
+    assert select_node(pod("1", tolerations=[{"key": "k", "operator": "Exists"}]), [busy, tainted])[0] is tainted
 
 
 def test_unschedulable_message_counts_reasons_across_nodes():
