@@ -313,7 +313,7 @@ faults: $(TEST_ENV) ## Inject each fault at each write of each scenario (ARGS="-
 	nice $(BIN)/python -m harness.faults.campaign $(ARGS) || failed=1; \
 	exit $$failed
 
-BENCH ?= cli kopf reclaim fleet wake pods week
+BENCH ?= cli kopf reclaim fleet wake pods week home
 
 .PHONY: bench
 bench: $(TEST_ENV) $(if $(filter kopf wake pods,$(BENCH)),real-server) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)

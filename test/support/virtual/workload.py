@@ -27,9 +27,9 @@ WEEK: Final = 7 * DAY
 IDLE_TIMEOUT: Final = 10 * MINUTE
 _STOP_SECONDS: Final = 15
 # At their usual rates, heartbeats and resyncs would take most of the CPU time.
-_TIMINGS: Final = Timings(kubelet=KubeletTimings(lease_renew=35.0, status_check=HOUR))
+TIMINGS: Final = Timings(kubelet=KubeletTimings(lease_renew=35.0, status_check=HOUR))
 _ALWAYS_ON_TIMINGS: Final = Timings(node_grace=2 * HOUR, kubelet=KubeletTimings(lease_renew=HOUR, status_check=HOUR))
-_SETTINGS: Final = Settings(idle_resync=HOUR)
+SETTINGS: Final = Settings(idle_resync=HOUR)
 _TASK_LABEL: Final = "task"
 
 
@@ -105,10 +105,10 @@ def cron(period: int, until: int, offset: int = 0) -> range:
 
 def replay(machines: Sequence[Machine], tasks: Sequence[Task], seconds: int, *, always_on: bool = False) -> Replay:
     """Run the tasks for `seconds` with wake on demand, or without the operator on machines that are always on."""
-    with VirtualCluster(settings=_SETTINGS, timings=_ALWAYS_ON_TIMINGS if always_on else _TIMINGS) as cluster:
+    with VirtualCluster(settings=SETTINGS, timings=_ALWAYS_ON_TIMINGS if always_on else TIMINGS) as cluster:
         _add_machines(cluster, machines, always_on=always_on)
         for name in sorted({task.pinned_to for task in tasks} - {""}):
-            _add_local_volume(cluster, name)
+            add_local_volume(cluster, name)
         if not always_on:
             cluster.start()
         cluster.run(5 * MINUTE)
@@ -138,7 +138,8 @@ def _add_machines(cluster: VirtualCluster, machines: Sequence[Machine], *, alway
             cluster.press_power_button(name)
 
 
-def _add_local_volume(cluster: VirtualCluster, name: str) -> None:
+def add_local_volume(cluster: VirtualCluster, name: str, namespace: str = "default") -> None:
+    """Create a local volume on a machine, and a PersistentVolumeClaim for it. Both have the name of the machine."""
     host = {"key": "kubernetes.io/hostname", "operator": "In", "values": [f"node-{name}"]}
     access, size = {"accessModes": ["ReadWriteOnce"]}, {"storage": "1Ti"}
     volume = access | {
@@ -149,7 +150,7 @@ def _add_local_volume(cluster: VirtualCluster, name: str) -> None:
     claim = access | {"volumeName": name, "resources": {"requests": size}}
     for kind, spec in ((resources.PERSISTENT_VOLUMES, volume), (resources.PERSISTENT_VOLUME_CLAIMS, claim)):
         metadata = {"name": name, "annotations": {"pv.kubernetes.io/bind-completed": "yes"}}
-        path = resources.path(kind, "default" if kind.namespaced else None)
+        path = resources.path(kind, namespace)
         run_sync(cluster.plane.server.local().create(path, {"metadata": metadata, "spec": spec}))
 
 

@@ -1,0 +1,1 @@
+"""The home cluster of `bench_home.py`: its workload, and the controllers that run it."""
