@@ -1,4 +1,4 @@
-"""Replay two days in a home cluster, and compare the machine hours of wake on demand with a lower bound.
+"""Replay a day in a home cluster, and compare the machine hours of wake on demand with a lower bound.
 
 Run: PYTHONPATH=test/support python test/bench/bench_home.py --help. docs/reference/performance.md describes the method.
 The results do not depend on the speed of the computer.
@@ -7,6 +7,7 @@ The results do not depend on the speed of the computer.
 from __future__ import annotations
 
 import argparse
+import gc
 import logging
 import re
 from collections import Counter
@@ -176,9 +177,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("seeds", nargs="*", type=int, default=[1, 2, 3], help="default: 1 2 3")
     parser.add_argument("--taint", choices=["on", "off", "both"], default="both", help="the PreferNoSchedule taint")
-    parser.add_argument("--days", type=int, default=2)
+    parser.add_argument("--days", type=int, default=1, help="default: 1")
     parser.add_argument("--no-longhorn", action="store_true", help="leave out Longhorn's instance managers")
     options = parser.parse_args()
+    gc.set_threshold(100_000)  # By default, Python scans the cached objects far more often than is useful here.
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING))
     for taint in ("on", "off") if options.taint == "both" else (options.taint,):
         for seed in options.seeds:

@@ -32,7 +32,7 @@ POOL: Final = {
     "gpu": Machine({"cpu": "8", "memory": "32Gi", GPU: "1"}, 60),
     "big": Machine({"cpu": "64", "memory": "128Gi"}, 150),
 }
-_CRON_MINUTES: Final = (5, 5, 10, 15, 15, 15, 20, 30, 30, 60, 60, 60)
+_CRON_MINUTES: Final = (5, 10, 15, 15, 30, 30, 30, 60, 60, 60, 60, 60)
 
 
 @dataclass
@@ -100,9 +100,9 @@ class Workload:
 
     def _services(self) -> list[App]:
         rng = self._rng
-        # Fixed lists keep the totals about equal for all seeds. A tenth of the applications request nothing.
+        # With any seed, the applications fill about 54% of the small nodes' memory. Eight of them request nothing.
         cpu = [10] * 34 + [50] * 20 + [100] * 18 + [250] * 8
-        memory = [128] * 20 + [256] * 20 + [512] * 20 + [1024] * 14 + [2048] * 6
+        memory = [128] * 16 + [256] * 18 + [512] * 20 + [1024] * 18 + [2048] * 8
         rng.shuffle(memory)
         requests = [{"cpu": f"{c}m", "memory": f"{m}Mi"} for c, m in zip(cpu, memory, strict=True)] + [{}] * 8
         replicated = [App(f"ha-{number}", "Deployment", {}, replicas=2) for number in range(10)]
