@@ -158,7 +158,7 @@ class HomeCluster:
 
     async def _roll_out(self, app: App, version: int) -> None:
         path, spec = resources.path(_kind(app), NAMESPACE, app.name), {"template": app.template(version)}
-        # The sandbox starts all new replicas at once, which needs four nodes for two. Use the Recreate strategy instead.
+        # The sandbox starts all new replicas at once, so two would need four nodes. Act like the Recreate strategy.
         if app.replicas > 1:
             await self._api.patch(path, {"spec": {"replicas": 0}})
             await self._wait_until(lambda: not any(self._pods_of(app)))

@@ -81,7 +81,7 @@ async def deschedule(
     """Evict pods from overused nodes while underused nodes have room, and return how many were evicted.
 
     This follows the LowNodeUtilization plugin with the chart's defaults: pods with an emptyDir are evicted, and pods
-    with a PersistentVolumeClaim are not. Unlike the real plugin it spares Jobs, so that only the operator can evict one.
+    with a PersistentVolumeClaim are not. Unlike the real plugin it skips Jobs, so only the operator can evict one.
     """
     states = [
         node_state(node, (pod for pod in pods if pod["spec"].get("nodeName") == objects.name(node)))
