@@ -28,6 +28,7 @@ from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, expected_room
+from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -60,6 +61,8 @@ _OBSTACLE_TEXTS: Final = {
 """Replaces the messages that name other objects."""
 _FAILED_BOOT_COST: Final = Decimal(10**9)
 """Added to the cost of a machine whose last boot has just failed, so that the other machines are tried first."""
+_TOPOLOGY_RECHECK: Final = timedelta(seconds=20)
+"""A change of a running pod usually triggers no plan, but it can lift an anti-affinity or change a spread."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,6 +170,8 @@ class WakePlanner:
                 plan.unserved.append((pod, choice.unplaced[pod.key]))
             elif claim := self._candidate(self._slots_by_name[choice.placed[pod.key]]).claim:
                 plan.waiting.append((pod, claim))
+        if choice.depends_on_other_pods:
+            self._recheck(self._now + _TOPOLOGY_RECHECK)
         for group in self._pools:
             self._adjust_size(group, plan)
         return plan
@@ -177,7 +182,7 @@ class WakePlanner:
             return PodVerdict(f"it wakes no machine, because {reason}")
         if not self._pools:
             return PodVerdict("it wakes no machine, because no pool has spec.wakeOnDemand")
-        choice = choose_machines(self._pending, self._machines, self._limits, self._other_rooms, explain=pod.key)
+        choice = self._choose(explain=pod.key)
         chosen, machines = choice.placed.get(pod.key), choice.rejected
         if chosen is not None:
             action = "it wakes" if chosen in choice.wake else "it waits for"
@@ -246,10 +251,17 @@ class WakePlanner:
 
     @cached_property
     def _choice(self) -> Choice:
-        return (
-            choose_machines(self._pending, self._machines, self._limits, self._other_rooms)
-            if self._pending
-            else Choice()
+        return self._choose() if self._pending else Choice()
+
+    def _choose(self, explain: str = "") -> Choice:
+        nodes = self._view.all(CoreNode)
+        # A pod that is terminating on a machine that is off disappears when the machine boots.
+        off = {node.name for node in nodes if observed_power(node) is not PowerState.ON}
+        off &= {slot.spec.kubernetes_node_name for slot in self._slots}
+        pods = [pod for pod in self._view.all(PodSummary) if not (pod.state.node_name in off and pod.deleting)]
+        topology = Topology(nodes, pods)
+        return choose_machines(
+            self._pending, self._machines, self._limits, self._other_rooms, topology=topology, explain=explain
         )
 
     @cached_property

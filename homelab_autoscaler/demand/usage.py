@@ -16,9 +16,8 @@ from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.pod_fit.fit import why_uncertain
+from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.moved_pods import MovedPods
@@ -29,8 +28,6 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.selectors import Term
 
 _MIN_STAY: Final = timedelta(hours=1)
@@ -105,31 +102,22 @@ class Usage:
         return {key_of(slot): record for slot in self.view.all(Node) if (record := MovedPods.read(slot))}
 
     def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[BlockingPod]:
-        """Place the pods on the other nodes, largest first, and yield those that are left over."""
-        rooms = {name: room for name, room in self._destinations.items() if name != own_node}
-        entries = ((pod, self.view.storage.needs_of(pod)) for pod in pods)
-        for pod, needs in sorted(entries, key=lambda entry: _size(entry[1]), reverse=True):
-            fitting = (room for room in rooms.values() if not why_uncertain(needs, pod.metadata.labels, room))
-            if (room := next(fitting, None)) is not None:
-                rooms[room.name] = room.with_pods([needs])
-            elif needs.problem:
-                yield BlockingPod(pod, f"cannot be moved ({needs.problem})")
-            elif needs.unmodelled:
-                yield BlockingPod(pod, f"has {needs.unmodelled}, which the operator cannot check on other nodes")
-            else:
-                yield BlockingPod(pod, "fits on no other ready node")
+        """Return the pods for which the other nodes have no certain place."""
+        evicted = filter(is_workload, self.view.pods_on(own_node))
+        unplaced = self._destinations.find_unplaced(pods, own_node, evicted)
+        return [BlockingPod(entry.pod, entry.reason) for entry in unplaced]
 
     @cached_property
-    def _destinations(self) -> dict[str, Room]:
-        """The room on each node that accepts pods and is expected to stay, by node name."""
+    def _destinations(self) -> Destinations:
+        """The nodes that accept pods and are expected to stay."""
         view = self.view
         leaving = {slot.spec.kubernetes_node_name for slot in view.all(Node) if not self._stays_on(slot)}
-        rooms = current_rooms(view.all(CoreNode), view.all(PodSummary))
-        return {
-            node.name: rooms[node.name]
-            for node in sorted(view.all(CoreNode), key=lambda node: node.name)
+        staying = (
+            node.name
+            for node in view.all(CoreNode)
             if node.name not in leaving and unusable_reason(node, ()) is None and not is_being_scaled_down(node)
-        }
+        )
+        return Destinations(staying, view.all(CoreNode), view.all(PodSummary), view.storage)
 
     def _stays_on(self, slot: Node) -> bool:
         inputs = self.view.availability(slot)
@@ -173,9 +161,3 @@ def _why_budget_blocks(budgets: Sequence[PodDisruptionBudget], evictions: Counte
     if budgets and evictions[budgets[0].uid] > budgets[0].evictions_allowed:
         return f'is protected by PodDisruptionBudget "{budgets[0].name}"'
     return ""
-
-
-def _size(needs: Needs) -> tuple[int, int, int]:
-    """Return a sort key that is highest for the pods that are hardest to place."""
-    requests = dict(needs.requests)
-    return len(needs.rules), requests.get("cpu", 0), requests.get("memory", 0)

@@ -10,6 +10,16 @@ from homelab_autoscaler.demand.pod_fit.rooms import make_room
 HOSTNAME = "kubernetes.io/hostname"
 
 
+def anti_affinity(key=HOSTNAME, app="web", **term):
+    term = {"topologyKey": key, "labelSelector": {"matchLabels": {"app": app}}, **term}
+    return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+
+
+def spread(key=HOSTNAME, app="web", **constraint):
+    required = {"topologyKey": key, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}
+    return {"topologySpreadConstraints": [{**required, "labelSelector": {"matchLabels": {"app": app}}, **constraint}]}
+
+
 def pod_spec(cpu="1", memory="1Gi", resources=None, **spec):
     requests = {"cpu": str(cpu), "memory": memory, **(resources or {})}
     return {"containers": [{"name": "app", "resources": {"requests": requests}}], **spec}

@@ -75,9 +75,14 @@ class LabelSelector(KubeModel):
 
 
 class PodAffinityTerm(KubeModel):
-    """Selects pods in the same topology domain, for example on the same node."""
+    """Selects pods in the same topology domain, for example on the same node.
+
+    The API server adds `matchLabelKeys` and `mismatchLabelKeys` to the label selector when it creates the pod.
+    """
 
     label_selector: LabelSelector | None = None
+    namespaces: tuple[str, ...] = ()
+    namespace_selector: LabelSelector | None = None
     topology_key: str = ""
 
 
@@ -105,6 +110,13 @@ class SpreadConstraint(KubeModel):
     """A topology spread constraint."""
 
     when_unsatisfiable: str = ""
+    topology_key: str = ""
+    label_selector: LabelSelector | None = None
+    match_label_keys: tuple[str, ...] = ()
+    max_skew: int = 1
+    min_domains: int = 1
+    node_affinity_policy: str = "Honor"
+    node_taints_policy: str = "Ignore"
 
 
 class SchedulingSpec(KubeModel):

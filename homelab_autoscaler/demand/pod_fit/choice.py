@@ -13,6 +13,7 @@ from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.index import RoomIndex, group_nodes, members, union
 from homelab_autoscaler.demand.pod_fit.packing import Item, Packer
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
+from homelab_autoscaler.demand.pod_fit.topology import Topology
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -51,6 +52,7 @@ class Choice:
         unplaced: For each other pod, a message that says why no machine can take it.
         pinned: For each pod that is tied to one machine, that machine.
         rejected: For the explained pod, why it is not placed on each other machine.
+        depends_on_other_pods: Whether an unplaced pod may get a machine when another pod starts or ends.
     """
 
     wake: dict[str, list[PodSummary]] = field(default_factory=dict)
@@ -58,6 +60,7 @@ class Choice:
     unplaced: dict[str, str] = field(default_factory=dict)
     pinned: dict[str, str] = field(default_factory=dict)
     rejected: dict[str, Rejection] = field(default_factory=dict)
+    depends_on_other_pods: bool = False
 
 
 def choose_machines(
@@ -66,6 +69,7 @@ def choose_machines(
     limits: Mapping[str, int],
     other_nodes: Sequence[Room] = (),
     *,
+    topology: Topology | None = None,
     explain: str = "",
 ) -> Choice:
     """Place pending pods on as few additional machines as possible, and on the cheapest ones.
@@ -75,20 +79,23 @@ def choose_machines(
         machines: All machines of the pools. Of equally good machines, the earlier one is chosen.
         limits: How many more machines each pool may wake. A pool that is not listed has no limit.
         other_nodes: The nodes that are not in `machines`. A pod that selects one of them is not tied to a machine.
+        topology: The Nodes that exist and their pods. The default is an empty cluster.
         explain: The key of a pod for which to fill in `Choice.rejected`.
     """
     fleet = _Fleet(machines, other_nodes)
     choice, items = Choice(), {}
-    for entry in pods:
-        items[entry.pod.key] = Item(entry.needs, fleet.candidates(entry))
+    usable = [machine.room for machine in machines if not machine.obstacle]
+    constraints = (topology or Topology((), ())).constrain([entry.pod for entry in pods], usable)
+    for entry, constraint in zip(pods, constraints, strict=True):
+        items[entry.pod.key] = Item(entry.needs, fleet.candidates(entry), constraint)
         if machine := fleet.tied_machine(entry):
             choice.pinned[entry.pod.key] = machine.name
 
     def urgency(entry: PendingPod) -> tuple[object, ...]:
-        """Pods with few candidates and large pods come early, because they are the hardest to place."""
-        key = entry.pod.key
-        size = fleet.size_of(entry.needs.requests)
-        return key not in choice.pinned, -entry.pod.state.priority, items[key].candidates.bit_count(), -size, key
+        """Pods with few candidates, constrained pods and large pods come early, because they are hard to place."""
+        key, size = entry.pod.key, fleet.size_of(entry.needs.requests)
+        freedom = items[key].candidates.bit_count(), not items[key].topology.is_constrained
+        return key not in choice.pinned, -entry.pod.state.priority, freedom, -size, key
 
     ordered = sorted(pods, key=urgency)
     queue, pinned_count = [items[entry.pod.key] for entry in ordered], len(choice.pinned)
@@ -101,6 +108,7 @@ def choose_machines(
             choice.rejected = {other.name: fleet.why_not(entry, item, i, packing) for i, other in others}
         if item not in packing.machine_of:
             choice.unplaced[entry.pod.key] = fleet.why_unplaced(entry, item, packing)
+            choice.depends_on_other_pods |= bool(item.candidates) and item.topology.is_constrained
             continue
         machine = fleet.machines[packing.machine_of[item]]
         choice.placed[entry.pod.key] = machine.name
@@ -168,7 +176,8 @@ class _Fleet:
         machine = self.machines[position]
         if not self._annotated(entry.pod) >> position & 1:
             return Rejection(RejectionCause.ANNOTATION, "is excluded by the pod's annotation")
-        if rejection := why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name):
+        rejection = why_unfit(entry.needs, machine.room) or machine.obstacle or entry.excluded.get(machine.name)
+        if rejection := rejection or item.topology.checker(packing.rooms.values())(machine.room):
             return rejection
         if item in packing.machine_of:
             return Rejection(RejectionCause.OTHER_PLACEMENT, "is not needed, because another machine takes the pod")

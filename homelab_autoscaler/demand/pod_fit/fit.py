@@ -1,7 +1,7 @@
 """Decides whether a pod fits on a node, as kube-scheduler does. See docs/design/pod-fit.md.
 
 `why_unfit` is optimistic and ignores the constraints that are not modelled. Use it to wake machines. `why_uncertain` is
-pessimistic. Use it to release them.
+pessimistic. Use it to release them. Both look at one node only. `topology` checks what depends on other nodes.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCaus
 from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME, matches
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.core import Taint
-    from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
-    from homelab_autoscaler.demand.pod_fit.selectors import Term
+    from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs, TaintToleration
+    from homelab_autoscaler.demand.pod_fit.selectors import NodeRule
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,7 @@ class Room:
         taints: The taints that keep pods away.
         free: The unrequested amount of each resource that the node has.
         host_ports: The ports in use.
-        repelled: Selectors of the pods that the anti-affinity of other pods may keep away.
+        planned: The pods that a plan has put on the node, as the sum of their `PodTopology.bit`.
         has_unreadable_pod: Whether the node has a pod whose needs are unknown.
     """
 
@@ -38,7 +38,7 @@ class Room:
     taints: tuple[Taint, ...]
     free: Mapping[str, int]
     host_ports: UsedPorts = field(default_factory=UsedPorts)
-    repelled: tuple[Term, ...] = ()
+    planned: int = 0
     has_unreadable_pod: bool = False
 
     @property
@@ -46,7 +46,7 @@ class Room:
         """The name of the node."""
         return self.labels[NODE_NAME]
 
-    def with_pods(self, pods: Iterable[Needs]) -> Room:
+    def with_pods(self, pods: Iterable[Needs], planned: int = 0) -> Room:
         """Return the room that is left after these pods are added. They do not have to fit."""
         free = dict(self.free)
         ports: list[HostPort] = []
@@ -55,36 +55,34 @@ class Room:
             for resource, amount in needs.requests:
                 if resource in free:
                     free[resource] -= amount
-        return replace(self, free=free, host_ports=self.host_ports.including(ports))
+        return replace(self, free=free, host_ports=self.host_ports.including(ports), planned=self.planned | planned)
 
 
 def why_unfit(needs: Needs, room: Room) -> Rejection | None:
     """Return why the scheduler certainly rejects the node, or None if the pod may fit."""
     if needs.problem:
         return Rejection(RejectionCause.POD_PROBLEM, needs.problem)
-    return _why_excluded(needs, room) or why_full(needs, room)
+    return why_excluded(needs.rules, needs.tolerations, room) or why_full(needs, room)
 
 
-def why_uncertain(needs: Needs, labels: Mapping[str, str], room: Room) -> str:
-    """Return why the scheduler may reject the node for a pod with these labels, or "" if the pod certainly fits."""
+def why_uncertain(needs: Needs, room: Room) -> str:
+    """Return why the scheduler may reject the node, or "" if the pod certainly fits."""
     if rejection := why_unfit(needs, room):
         return rejection.message
     if needs.unmodelled:
         return f"may not satisfy {needs.unmodelled}"
     if room.has_unreadable_pod:
         return "runs a pod that the operator cannot read"
-    if any(matches(selector, labels) for selector in room.repelled):
-        return "may be excluded by the anti-affinity of another pod"
     return ""
 
 
-def _why_excluded(needs: Needs, room: Room) -> Rejection | None:
-    """Return why the pod cannot run on the node even if the node is empty, apart from its resources, or None."""
-    for rule in needs.rules:
+def why_excluded(rules: Iterable[NodeRule], tolerations: Sequence[TaintToleration], room: Room) -> Rejection | None:
+    """Return why the node's labels or taints keep a pod away, or None."""
+    for rule in rules:
         if not any(matches(term, room.labels) for term in rule.terms):
             return rule.rejection
     for taint in room.taints:
-        if not any(toleration.tolerates(taint) for toleration in needs.tolerations):
+        if not any(toleration.tolerates(taint) for toleration in tolerations):
             return Rejection(RejectionCause.TAINT, f"has the taint {taint.key}, which the pod does not tolerate")
     return None
 

@@ -14,11 +14,11 @@ from operator import and_, or_
 from typing import TYPE_CHECKING, TypeAlias, TypeVar
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Iterator, Sequence
+    from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.needs import Needs, TaintToleration
-    from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Requirement
+    from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Requirement, Term
 
 NodeSet: TypeAlias = int
 K = TypeVar("K", bound="Hashable")
@@ -45,6 +45,36 @@ def group_nodes(entries: Iterable[tuple[int, K]]) -> defaultdict[K, NodeSet]:
     return groups
 
 
+class LabelIndex:
+    """Finds the label sets in a list that match a term. Bit `i` of a result stands for the `i`-th label set."""
+
+    def __init__(self, label_sets: Sequence[Mapping[str, str]]) -> None:
+        self._all = (1 << len(label_sets)) - 1
+        self._by_label: dict[str, dict[str, int]] = defaultdict(dict)
+        groups = group_nodes((i, label) for i, labels in enumerate(label_sets) for label in labels.items())
+        for (key, value), positions in groups.items():
+            self._by_label[key][value] = positions
+        self._with_label = {key: union(by_value.values()) for key, by_value in self._by_label.items()}
+        self._meeting: dict[Requirement, int] = {}
+
+    def matching(self, term: Term) -> int:
+        """Return the label sets that meet all requirements."""
+        positions = self._all
+        for requirement in term:
+            if requirement not in self._meeting:
+                self._meeting[requirement] = self._find_meeting(requirement)
+            positions &= self._meeting[requirement]
+        return positions
+
+    def _find_meeting(self, requirement: Requirement) -> int:
+        by_value, labelled = self._by_label.get(requirement.key, {}), self._with_label.get(requirement.key, 0)
+        if requirement.operator in {"In", "NotIn"}:
+            listed = union(by_value.get(value, 0) for value in requirement.values)
+            return listed if requirement.operator == "In" else self._all & ~listed
+        accepted = union(positions for value, positions in by_value.items() if requirement.accepts(value))
+        return accepted | (self._all & ~labelled if requirement.accepts(None) else 0)
+
+
 class RoomIndex:
     """The labels, taints and free resources of a list of rooms."""
 
@@ -52,13 +82,8 @@ class RoomIndex:
         self._rooms = rooms
         self._all: NodeSet = (1 << len(rooms)) - 1
         self._by_taints = group_nodes(enumerate(room.taints for room in rooms))
-        self._by_label: dict[str, dict[str, NodeSet]] = defaultdict(dict)
-        labels = group_nodes((position, label) for position, room in enumerate(rooms) for label in room.labels.items())
-        for (key, value), nodes in labels.items():
-            self._by_label[key][value] = nodes
+        self._labels = LabelIndex([room.labels for room in rooms])
         self._resources = {name: self._sort_by(name) for name in {name for room in rooms for name in room.free}}
-        self._with_label = {key: union(by_value.values()) for key, by_value in self._by_label.items()}
-        self._nodes_matching = cache(self._find_nodes_matching)
         self._tolerated = cache(self._find_tolerated)
 
     def candidates(self, needs: Needs) -> NodeSet:
@@ -69,9 +94,7 @@ class RoomIndex:
 
     def selected(self, rules: Iterable[NodeRule]) -> NodeSet:
         """Return the nodes that match all rules."""
-        return self._common(
-            union(self._common(map(self._nodes_matching, term)) for term in rule.terms) for rule in rules
-        )
+        return reduce(and_, (union(map(self._labels.matching, rule.terms)) for rule in rules), self._all)
 
     def with_free(self, requests: Iterable[tuple[str, int]]) -> NodeSet:
         """Return the nodes that have at least these amounts free."""
@@ -81,22 +104,11 @@ class RoomIndex:
             nodes &= at_least[bisect_left(amounts, amount)]
         return nodes
 
-    def _common(self, sets: Iterable[NodeSet]) -> NodeSet:
-        return reduce(and_, sets, self._all)
-
     def _sort_by(self, resource: str) -> tuple[list[int], list[NodeSet]]:
         """Return the free amounts in ascending order, and for each the nodes with at least that amount."""
         groups = group_nodes((i, room.free[resource]) for i, room in enumerate(self._rooms) if resource in room.free)
         amounts = sorted(groups)
         return amounts, list(accumulate((groups[amount] for amount in reversed(amounts)), or_, initial=0))[::-1]
-
-    def _find_nodes_matching(self, requirement: Requirement) -> NodeSet:
-        by_value, labelled = self._by_label.get(requirement.key, {}), self._with_label.get(requirement.key, 0)
-        if requirement.operator in {"In", "NotIn"}:
-            listed = union(by_value.get(value, 0) for value in requirement.values)
-            return listed if requirement.operator == "In" else self._all & ~listed
-        accepted = union(nodes for value, nodes in by_value.items() if requirement.accepts(value))
-        return accepted | (self._all & ~labelled if requirement.accepts(None) else 0)
 
     def _find_tolerated(self, tolerations: tuple[TaintToleration, ...]) -> NodeSet:
         return union(

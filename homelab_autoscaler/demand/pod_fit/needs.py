@@ -9,16 +9,34 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.quantity import parse_quantity
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Term, equal_labels, label_term, node_terms
+from homelab_autoscaler.demand.pod_fit.selectors import (
+    NAMESPACE,
+    NodeRule,
+    Requirement,
+    Term,
+    equal_labels,
+    label_term,
+    node_terms,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from homelab_api.core import Taint
-    from homelab_api.core.scheduling import ContainerAllocation, SchedulingContainer, SchedulingSpec, SchedulingStatus
+    from homelab_api.core.scheduling import (
+        ContainerAllocation,
+        PodAffinityTerm,
+        SchedulingContainer,
+        SchedulingSpec,
+        SchedulingStatus,
+        SpreadConstraint,
+    )
     from homelab_api.core.storage import Resources
+    from homelab_api.meta import ObjectMeta
 
 _ALL_ADDRESSES: Final = "0.0.0.0"  # noqa: S104 - only compared
+_NAMESPACE_NAME_LABEL: Final = "kubernetes.io/metadata.name"
+_NO_POD: Final[Term] = (Requirement(NAMESPACE, "In"),)
 _SELECTOR_MISMATCH: Final = Rejection(RejectionCause.LABELS, "does not match the pod's node selector")
 _AFFINITY_MISMATCH: Final = Rejection(RejectionCause.LABELS, "does not match the pod's node affinity")
 
@@ -67,10 +85,26 @@ class UsedPorts(NamedTuple):
 
 
 class AntiAffinity(NamedTuple):
-    """Keeps the pods that match `selector` off all nodes that have the same value of the label `topology_key`."""
+    """Keeps a pod and the pods that match `selector` in different domains.
+
+    A domain is the set of nodes that have the same value of the label `topology_key`. If `is_exact` is false, the term
+    also depends on the labels of namespaces, which the operator does not read. `selector` may then match too many pods.
+    """
 
     topology_key: str
     selector: Term
+    is_exact: bool = True
+
+
+class Spread(NamedTuple):
+    """A topology spread constraint with `DoNotSchedule`. The last two fields are true for the policy `Honor`."""
+
+    topology_key: str
+    selector: Term
+    max_skew: int
+    min_domains: int
+    honors_affinity: bool
+    honors_taints: bool
 
 
 class Needs(NamedTuple):
@@ -82,6 +116,7 @@ class Needs(NamedTuple):
         tolerations: The taints that the pod accepts.
         host_ports: The ports that must be free on the node.
         anti_affinity: The pods that this pod keeps away.
+        spread: The required topology spread constraints.
         unmodelled: A constraint that the fit check ignores, such as "pod affinity". Empty if there is none.
         problem: Why the pod fits on no node at all, for example a missing PersistentVolumeClaim. Usually empty.
     """
@@ -91,11 +126,12 @@ class Needs(NamedTuple):
     tolerations: tuple[TaintToleration, ...] = ()
     host_ports: tuple[HostPort, ...] = ()
     anti_affinity: tuple[AntiAffinity, ...] = ()
+    spread: tuple[Spread, ...] = ()
     unmodelled: str = ""
     problem: str = ""
 
 
-def read_needs(spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
+def read_needs(metadata: ObjectMeta, spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
     """Summarize a pod or a pod template.
 
     Raises:
@@ -106,6 +142,7 @@ def read_needs(spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
         rules.append(NodeRule(_SELECTOR_MISMATCH, (equal_labels(spec.node_selector),)))
     if (affinity := spec.affinity.node_affinity.required) is not None:
         rules.append(NodeRule(_AFFINITY_MISMATCH, node_terms(affinity.node_selector_terms)))
+    spread = [entry for entry in spec.topology_spread_constraints if entry.when_unsatisfiable != "ScheduleAnyway"]
     running = (*spec.containers, *filter(_is_sidecar, spec.init_containers))
     return Needs(
         requests=_pod_requests(spec, status),
@@ -121,11 +158,10 @@ def read_needs(spec: SchedulingSpec, status: SchedulingStatus) -> Needs:
             if (number := port.container_port if spec.host_network else port.host_port)
         ),
         anti_affinity=tuple(
-            AntiAffinity(term.topology_key, label_term(term.label_selector))
-            for term in spec.affinity.pod_anti_affinity.required
-            if term.label_selector is not None
+            entry for term in spec.affinity.pod_anti_affinity.required for entry in _anti_affinity(term, metadata)
         ),
-        unmodelled=_unmodelled_constraint(spec),
+        spread=tuple(_spread(entry, metadata) for entry in spread),
+        unmodelled=_unmodelled_constraint(spec, spread),
     )
 
 
@@ -183,12 +219,41 @@ def _container_requests(resources: Resources, allocation: ContainerAllocation | 
     return requests
 
 
-def _unmodelled_constraint(spec: SchedulingSpec) -> str:
+def _anti_affinity(term: PodAffinityTerm, metadata: ObjectMeta) -> Iterator[AntiAffinity]:
+    """Yield one entry for the namespaces that a term lists, and one for those that it selects."""
+    if term.label_selector is None:
+        return
+    labels = label_term(term.label_selector)
+    if term.namespaces or term.namespace_selector is None:
+        listed = Requirement(NAMESPACE, "In", term.namespaces or (metadata.namespace or "",))
+        yield AntiAffinity(term.topology_key, (*labels, listed))
+    if term.namespace_selector is not None:
+        requirements = label_term(term.namespace_selector)
+        by_name = [entry._replace(key=NAMESPACE) for entry in requirements if entry.key == _NAMESPACE_NAME_LABEL]
+        yield AntiAffinity(term.topology_key, (*labels, *by_name), is_exact=len(by_name) == len(requirements))
+
+
+def _spread(constraint: SpreadConstraint, metadata: ObjectMeta) -> Spread:
+    selector = _NO_POD
+    if constraint.label_selector is not None:
+        own = {key: metadata.labels[key] for key in constraint.match_label_keys if key in metadata.labels}
+        selector = (*label_term(constraint.label_selector), *equal_labels(own)) or _NO_POD
+    return Spread(
+        constraint.topology_key,
+        (*selector, Requirement(NAMESPACE, "In", (metadata.namespace or "",))),
+        constraint.max_skew,
+        constraint.min_domains,
+        honors_affinity=constraint.node_affinity_policy == "Honor",
+        honors_taints=constraint.node_taints_policy == "Honor",
+    )
+
+
+def _unmodelled_constraint(spec: SchedulingSpec, spread: Sequence[SpreadConstraint]) -> str:
     constraints = {
         "pod affinity": spec.affinity.pod_affinity.required,
-        "pod anti-affinity": spec.affinity.pod_anti_affinity.required,
-        "a topology spread constraint": any(
-            entry.when_unsatisfiable != "ScheduleAnyway" for entry in spec.topology_spread_constraints
+        # Depending on its version, the scheduler counts either no pods or all pods for an empty selector.
+        "a topology spread constraint with an empty selector": any(
+            entry.label_selector is not None and not label_term(entry.label_selector) for entry in spread
         ),
         "a ResourceClaim": spec.resource_claims,
         "a custom scheduler": spec.scheduler_name not in {"", "default-scheduler"},

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.index import NodeSet, RoomIndex
     from homelab_autoscaler.demand.pod_fit.needs import HostPort, Needs
     from homelab_autoscaler.demand.pod_fit.rejection import Rejection
+    from homelab_autoscaler.demand.pod_fit.topology import PodTopology
 
 _MAX_REPACKS: Final = 4
 _MAX_SETS: Final = 5000
@@ -58,10 +59,16 @@ class MachineOption:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Item:
-    """A pod, and the machines that it may use if they are not full."""
+    """A pod, and the machines that it may use if they are not full and its `topology` allows them."""
 
     needs: Needs
     candidates: NodeSet
+    topology: PodTopology
+
+    def is_replica_of(self, other: Item) -> bool:
+        """Return whether both pods fit in the same places."""
+        is_equal = (self.needs, self.candidates) == (other.needs, other.candidates)
+        return is_equal and self.topology.is_equivalent_to(other.topology)
 
 
 @dataclass(slots=True)
@@ -87,7 +94,7 @@ class Packing:
 
     def add(self, item: Item, position: int, room: Room) -> None:
         """Put a pod on a machine that has `room` left."""
-        self.rooms[position] = room.with_pods([item.needs])
+        self.rooms[position] = room.with_pods([item.needs], item.topology.bit)
         self.machine_of[item] = position
 
 
@@ -117,10 +124,20 @@ class Packer:
             for added in (largest.added_to(start), self._cheaper_machines(largest, start))
         )
         packing = min(attempts, key=lambda attempt: (-len(attempt.machine_of), self._sort_key(attempt.added_to(start))))
-        placed = [item for item in others if item in packing.machine_of]
-        packing = self._search(start, placed, packing.added_to(start)) or packing
-        # A better packing may leave room, or a place in a pool, for more pods.
-        return self._first_fit(packing, [item for item in others if item not in packing.machine_of])
+        for _ in range(_MAX_REPACKS):
+            placed = [item for item in others if item in packing.machine_of]
+            packing = self._search(start, placed, packing.added_to(start)) or packing
+            # A better packing may leave room, or a place in a pool, for more pods. So may a more even spread.
+            left_over = [item for item in others if item not in packing.machine_of]
+            packing = self._first_fit(packing, left_over)
+            if not any(item in packing.machine_of for item in left_over):
+                break
+        if any(item.topology.is_constrained and item.candidates and item not in packing.machine_of for item in others):
+            # The machines may have been requested for an assignment that only backtracking finds again.
+            complete = self._with_machines(start, ())
+            if self._place_all(complete, [item for item in others if item.candidates], start.in_use):
+                return complete
+        return packing
 
     def _first_fit(self, packing: Packing, items: Sequence[Item]) -> Packing:
         """Put each pod on a machine that is in use. If none has room, add the largest machine that the pod fits on."""
@@ -128,16 +145,23 @@ class Packer:
         for position, room in packing.rooms.items():
             shortages.update(position, room)
         ports_taken: dict[tuple[HostPort, ...], NodeSet] = defaultdict(int)
+        just_failed: Item | None = None
         for item in items:
             options = item.candidates & ~shortages.lacking(item.needs) & ~ports_taken[item.needs.host_ports]
+            if not options or (just_failed and item.is_replica_of(just_failed)):
+                continue
+            why_rejected = item.topology.checker(packing.rooms.values())
             for position in chain(members(options & in_use), members(options & self._available(in_use))):
                 room = packing.rooms.get(position, self._machines[position].room)
+                if why_rejected(room):
+                    continue
                 if not why_full(item.needs, room):
                     packing.add(item, position, room)
                     shortages.update(position, packing.rooms[position])
                     in_use |= 1 << position
                     break
                 ports_taken[item.needs.host_ports] |= 1 << position  # The resources were checked before.
+            just_failed = None if item in packing.machine_of else item
         return packing
 
     def _repack(self, start: Packing, items: Sequence[Item], added: set[int]) -> Packing:
@@ -218,14 +242,16 @@ class Packer:
         first = 0
         while len(trail) < len(items) and self._steps_left > stop_at:
             item = items[len(trail)]
+            why_rejected = item.topology.checker(packing.rooms.values())
             for position in members(item.candidates & nodes & -(1 << first)):
                 self._steps_left -= 1
-                if not why_full(item.needs, packing.rooms[position]):
+                if not (why_full(item.needs, packing.rooms[position]) or why_rejected(packing.rooms[position])):
                     trail.append((position, packing.rooms[position]))
                     packing.add(item, *trail[-1])
-                    # Swapping two equal pods changes nothing, so the next replica does not go back to earlier machines.
-                    following = items[len(trail) % len(items)]
-                    first = position if (following.needs, following.candidates) == (item.needs, item.candidates) else 0
+                    # Swapping two replicas changes nothing, so the next one does not go back to earlier machines. With
+                    # topology spread, it may have to.
+                    is_repeated = not item.needs.spread and item.is_replica_of(items[len(trail) % len(items)])
+                    first = position if is_repeated else 0
                     break
             else:
                 if not trail:

@@ -118,6 +118,11 @@ class PodSummary(_Summary):
         return self.state.phase in _END_PHASES
 
     @property
+    def occupied_node(self) -> str:
+        """The node on which the pod takes up room, or "". A nominated pod counts as running on its node."""
+        return "" if self.ended else self.state.node_name or self.state.nominated_node
+
+    @property
     def controller_kind(self) -> str:
         """The kind of the controlling owner, such as "ReplicaSet", or "" if there is none."""
         owner = self.metadata.controller_owner()
@@ -157,7 +162,7 @@ def _needs_of(obj: KubeObject, spec: SchedulingSpec, status: SchedulingStatus) -
     if obj.metadata.unreadable_field is not None:
         return Needs(problem=f"the operator cannot read {obj.metadata.unreadable_field[0]}: it is too large or invalid")
     try:
-        return _shared(read_needs(spec, status))
+        return _shared(read_needs(obj.metadata, spec, status))
     except ValueError as error:
         return Needs(problem=f"the operator cannot read the pod's resources: {error}")
 
@@ -218,5 +223,12 @@ def _state_of(pod: PodManifest) -> PodState:
 
 def _template_digest(spec: SchedulingSpec) -> str:
     # Kubernetes gives the volume of the ServiceAccount token a random name.
-    text = spec.model_dump_json(exclude={"node_name": True, "volumes": {"__all__": {"name"}}})
+    # With `matchLabelKeys`, the selector of a spread constraint can contain the name of one Job.
+    text = spec.model_dump_json(
+        exclude={
+            "node_name": True,
+            "volumes": {"__all__": {"name"}},
+            "topology_spread_constraints": {"__all__": {"label_selector"}},
+        }
+    )
     return sys.intern(hashlib.sha256(text.encode()).hexdigest()[:12])

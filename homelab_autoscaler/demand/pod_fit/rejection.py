@@ -18,6 +18,8 @@ class RejectionCause(Enum):
     MISSING_RESOURCE = auto()
     UNKNOWN_CAPACITY = auto()
     HOST_PORT = auto()
+    ANTI_AFFINITY = auto()
+    TOPOLOGY_SPREAD = auto()
     ANNOTATION = auto()
     PINNED_ONLY = auto()
     MAX_SIZE = auto()

@@ -21,10 +21,11 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Group, Node
+    from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
-    from homelab_autoscaler.demand.pod_fit.selectors import Term
 
 _CORDON: Final = Taint(key=names.TAINT_UNSCHEDULABLE, effect="NoSchedule")
+_DRAINING: Final = Taint(key=names.TAINT_DRAINING, effect="NoSchedule")
 _UNKNOWN_DISK: Final = {"ephemeral-storage": "1Ei"}
 """Every node has a disk, but users rarely configure its size."""
 
@@ -39,31 +40,23 @@ def make_room(name: str, labels: Mapping[str, str], taints: Iterable[Taint], all
 
 
 def current_rooms(nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict[str, Room]:
-    """Return the room that each node has now, by node name. A nominated pod counts as running on its node.
-
-    Pass all nodes and pods of the cluster, because a pod's anti-affinity also affects other nodes.
-    """
-    by_name = {node.name: node for node in nodes}
-    pods_by_node: dict[str, list[PodSummary]] = defaultdict(list)
-    repelled: dict[tuple[str, str], set[Term]] = defaultdict(set)  # By node label
+    """Return the room that each node has now, by node name."""
+    needs_by_node: dict[str, list[Needs]] = defaultdict(list)
     for pod in pods:
-        node = by_name.get(pod.state.node_name or pod.state.nominated_node)
-        if node is None or pod.ended:
-            continue
-        pods_by_node[node.name].append(pod)
-        for key, selector in pod.needs.anti_affinity:
-            if key in node.metadata.labels:
-                repelled[key, node.metadata.labels[key]].add(selector)
+        needs_by_node[pod.occupied_node].append(pod.needs)
     rooms = {}
-    for name, node in by_name.items():
-        taints = [*node.spec.taints, *([_CORDON] if node.spec.unschedulable else [])]
-        needs = [pod.needs for pod in pods_by_node[name]]
-        rooms[name] = replace(
-            make_room(name, node.metadata.labels, taints, node.status.allocatable).with_pods(needs),
-            repelled=tuple(selector for label in node.metadata.labels.items() for selector in repelled.get(label, ())),
+    for node in nodes:
+        taints, needs = [*node.spec.taints, *([_CORDON] if node.spec.unschedulable else [])], needs_by_node[node.name]
+        rooms[node.name] = replace(
+            make_room(node.name, node.metadata.labels, taints, node.status.allocatable).with_pods(needs),
             has_unreadable_pod=any(entry.problem for entry in needs),
         )
     return rooms
+
+
+def draining_room(room: Room) -> Room:
+    """Return a node's room with the taints that it has while the operator drains it."""
+    return replace(room, taints=(*room.taints, _CORDON, _DRAINING))
 
 
 def expected_room(

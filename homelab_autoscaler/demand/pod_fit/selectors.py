@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 NODE_NAME: Final = "field:metadata.name"
 """The key under which a node's name is stored with its labels, for `matchFields`. It is not a valid label key."""
+NAMESPACE: Final = "field:metadata.namespace"
+"""The key under which a pod's namespace is stored with its labels."""
 _INTEGER: Final = re.compile(r"[+-]?[0-9]{1,63}")
 
 

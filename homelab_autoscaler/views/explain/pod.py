@@ -33,6 +33,13 @@ _FIXES: Final = {
     RejectionCause.TOO_SMALL: "Lower the requests of the pod, or correct spec.nodeCapacity of the slot",
     RejectionCause.MISSING_RESOURCE: "If the machine has this resource, add it to spec.nodeCapacity of the slot",
     RejectionCause.HOST_PORT: "Change or remove the pod's hostPort",
+    RejectionCause.ANTI_AFFINITY: (
+        "Add a machine, run fewer replicas, or make the anti-affinity of this pod or the other pod preferred"
+    ),
+    RejectionCause.TOPOLOGY_SPREAD: (
+        "Raise maxSkew, or set whenUnsatisfiable to ScheduleAnyway. To leave out nodes that are tainted or off, set "
+        "nodeTaintsPolicy to Honor"
+    ),
     RejectionCause.ANNOTATION: f"Change the annotation {names.ANNOTATION_WAKE_SLOT} or {names.ANNOTATION_WAKE_POOL}",
     RejectionCause.PINNED_ONLY: (
         f"Select the node by {names.LABEL_HOSTNAME}, or set the pool's wakeOnDemand.pods to All"

@@ -4,6 +4,7 @@ import json
 from dataclasses import replace
 
 import pytest
+from fit_builders import anti_affinity
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -44,6 +45,14 @@ def test_pod_is_followed_from_the_wake_until_it_runs(cluster, cli):
     explanation = json.loads(cli("explain", "pod/app", "-o", "json"))
     assert "already scheduled on node node-m" in explanation["summary"]
     assert explanation["actions"][0]["command"] == "homelab-autoscaler explain m"
+
+
+def test_machine_that_anti_affinity_excludes_has_a_reason_and_a_fix(cluster, cli):
+    for name in ("first", "second"):
+        body = {"metadata": {"name": name, "labels": {"app": "web"}}, "spec": LARGE | anti_affinity()}
+        cluster.client.create_json(Pod, body, "media")
+    cluster.run(3)
+    assert "m is excluded by pod anti-affinity on kubernetes.io/hostname. Add a" in cli("explain", "pod/second")
 
 
 @pytest.mark.matrix(short=2)

@@ -5,6 +5,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from fit_builders import anti_affinity
 from virtual.cluster import NAMESPACE
 from virtual.dry_run import predict
 from virtual.operator import pause_watch_events
@@ -81,6 +82,32 @@ def test_booting_machine_is_filled_before_another_is_woken_up_to_max_size(cluste
         cluster.run(3)
         assert requested(cluster) == expected
     assert "maxSize" in pod_events(cluster, "p4")[0][1]
+
+
+@pytest.mark.requirement("FIT-9")
+def test_runners_with_anti_affinity_all_start_after_one_boot(cluster):
+    add_pool(cluster, "abcd")
+    runners = ["r1", "r2", "r3"]
+    for name in runners:
+        add_pod(cluster, name, metadata={"labels": {"app": "runner"}}, **anti_affinity(app="runner"))
+    cluster.run(3)
+    assert requested(cluster) == ["a", "b", "c"]
+    cluster.run(35)
+    assert [pod_phase(cluster, name) for name in runners] == ["Running"] * 3
+    assert [cluster.commands(name) for name in "abcd"] == [["on"], ["on"], ["on"], []]
+
+
+@pytest.mark.requirement("FIT-9")
+def test_machine_is_woken_soon_after_the_repelling_pod_in_its_zone_is_gone(cluster):
+    add_pool(cluster, "ab", nodeLabels={"zone": "attic"})
+    add_pod(cluster, "db", metadata={"labels": {"app": "db"}})
+    cluster.run(40)
+    add_pod(cluster, nodeSelector=ON_B, **anti_affinity("zone", app="db"))
+    cluster.run(90)
+    assert (requested(cluster), "anti-affinity on zone" in pod_events(cluster)[0][1]) == (["a"], True)
+    delete_pod(cluster, "db")
+    cluster.run(25)
+    assert "b" in requested(cluster)
 
 
 def test_pod_that_fits_nowhere_gets_one_event_across_restarts(cluster):

@@ -46,7 +46,7 @@ class TestOddPods:
         assert why_unfit(odd.needs, machine("huge", 10**6, "1Ei").room).message.startswith("the operator cannot read")
         node = {"metadata": {"name": "a"}, "status": {"allocatable": {"cpu": "9", "memory": "9Gi", "pods": "9"}}}
         room = current_rooms([CoreNode.from_json(node)], [odd])["a"]
-        assert why_uncertain(pod().needs, {}, room) == "runs a pod that the operator cannot read"
+        assert why_uncertain(pod().needs, room) == "runs a pod that the operator cannot read"
 
 
 def test_pod_that_is_being_shrunk_still_has_its_old_size():
@@ -95,7 +95,7 @@ def test_volume_restricts_the_nodes(phase, volume, may_fit, certainly_fits):
     )
     needs = storage.needs_of(pod(volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]))
     assert "".join(name for name in "ab" if not why_unfit(needs, machine(name).room)) == may_fit
-    assert "".join(name for name in "ab" if not why_uncertain(needs, {}, machine(name).room)) == certainly_fits
+    assert "".join(name for name in "ab" if not why_uncertain(needs, machine(name).room)) == certainly_fits
 
 
 @pytest.mark.requirement("FIT-4")

@@ -1,0 +1,229 @@
+"""Checks pod anti-affinity and topology spread, which depend on the pods of other nodes. See docs/design/pod-fit.md.
+
+A domain is the set of nodes that have the same value of a label, the topology key. A set of pods is an integer with one
+bit for each pod: first the running pods, then the pods that a plan places. Indexes are built on first use, so pods
+without these constraints cost almost nothing.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+
+from homelab_api.meta import abbreviate
+from homelab_autoscaler.demand.pod_fit.fit import why_excluded
+from homelab_autoscaler.demand.pod_fit.index import LabelIndex, group_nodes, members, union
+from homelab_autoscaler.demand.pod_fit.needs import Needs, TaintToleration
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
+from homelab_autoscaler.demand.pod_fit.selectors import NAMESPACE
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping, Sequence
+
+    from homelab_api.core import CoreNode
+    from homelab_autoscaler.demand.pod_fit.fit import Room
+    from homelab_autoscaler.demand.pod_fit.needs import AntiAffinity, Spread
+    from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+    from homelab_autoscaler.demand.pod_fit.selectors import NodeRule, Term
+
+PodSet: TypeAlias = int
+_ALL_TAINTS: Final = (TaintToleration(""),)
+
+
+class _Pods:
+    """Indexes of a list of pods. Bit `i` of a result stands for the `i`-th pod."""
+
+    def __init__(self, pods: Sequence[PodSummary]) -> None:
+        self.all = pods
+
+    @cached_property
+    def labels(self) -> LabelIndex:
+        return LabelIndex([{**pod.metadata.labels, NAMESPACE: pod.namespace} for pod in self.all])
+
+    @cached_property
+    def by_anti_affinity(self) -> Mapping[AntiAffinity, PodSet]:
+        return group_nodes((i, term) for i, pod in enumerate(self.all) for term in pod.needs.anti_affinity)
+
+    @cached_property
+    def by_node(self) -> Mapping[str, PodSet]:
+        return group_nodes(enumerate(pod.occupied_node for pod in self.all))
+
+    @cached_property
+    def positions(self) -> Mapping[str, int]:
+        return {pod.key: i for i, pod in enumerate(self.all)}
+
+    @cached_property
+    def terminating(self) -> PodSet:
+        return union(1 << i for i, pod in enumerate(self.all) if pod.deleting)
+
+
+class Topology:
+    """All Nodes and pods of a cluster at one time."""
+
+    def __init__(self, nodes: Sequence[CoreNode], pods: Sequence[PodSummary]) -> None:
+        self._nodes = nodes
+        self._running = _Pods(pods)
+
+    def constrain(
+        self,
+        pods: Sequence[PodSummary],
+        expected: Iterable[Room],
+        evicted: Iterable[PodSummary] = (),
+        *,
+        is_pessimistic: bool = False,
+    ) -> list[PodTopology]:
+        """Return the constraints of each of the pods that one plan places.
+
+        Args:
+            pods: The pods to place. They do not have to exist in the cluster.
+            expected: The labels and taints that nodes will have if the plan uses them. Their Nodes need not exist yet.
+            evicted: The running pods that will be gone.
+            is_pessimistic: Whether to apply the anti-affinity terms that are not exact.
+        """
+        running, planned, offset = self._running, _Pods(pods), len(self._running.all)
+
+        def select(selector: Term) -> PodSet:
+            return running.labels.matching(selector) | planned.labels.matching(selector) << offset
+
+        conflicts: dict[int, dict[str, PodSet]] = defaultdict(lambda: defaultdict(int))
+        for owners, shift in ((running, 0), (planned, offset)):
+            for term, repelling in owners.by_anti_affinity.items():
+                if term.is_exact or is_pessimistic:
+                    for i in members(planned.labels.matching(term.selector)):
+                        conflicts[i][term.topology_key] |= repelling << shift
+        for term, repelled in planned.by_anti_affinity.items():
+            if term.is_exact or is_pessimistic:
+                for i in members(repelled):
+                    conflicts[i][term.topology_key] |= select(term.selector)
+        if not conflicts and not any(pod.needs.spread for pod in pods):
+            return [_UNCONSTRAINED] * len(pods)
+
+        gone = union(1 << running.positions[pod.key] for pod in evicted)
+        domains = _Domains(self._rooms, expected, {name: on_node & ~gone for name, on_node in running.by_node.items()})
+        return [
+            PodTopology(
+                bit=1 << offset + i,
+                conflicts=conflicts[i],
+                spread=[(entry, select(entry.selector) & ~running.terminating) for entry in pod.needs.spread],
+                needs=pod.needs,
+                domains=domains,
+            )
+            for i, pod in enumerate(pods)
+        ]
+
+    @cached_property
+    def _rooms(self) -> list[Room]:
+        return list(current_rooms(self._nodes, ()).values())
+
+
+class _Scope(NamedTuple):
+    """A topology key, and the conditions under which a node counts as part of a domain."""
+
+    key: str
+    required_keys: tuple[str, ...] = ()
+    rules: tuple[NodeRule, ...] = ()
+    tolerations: tuple[TaintToleration, ...] = _ALL_TAINTS
+
+    def domain_of(self, room: Room) -> str | None:
+        has_keys = all(key in room.labels for key in self.required_keys)
+        return room.labels.get(self.key) if has_keys and not why_excluded(self.rules, self.tolerations, room) else None
+
+
+class _Domains:
+    """Counts pods by domain. A node that a plan uses counts as expected, and every other Node as it is now."""
+
+    def __init__(self, current: Iterable[Room], expected: Iterable[Room], running: Mapping[str, PodSet]) -> None:
+        self._rooms = (list(current), list(expected))
+        self._running = running
+        self._by_scope: dict[_Scope, list[dict[str, str | None]]] = {}
+
+    def count(self, scope: _Scope, pods: PodSet, planned: Mapping[str, PodSet]) -> dict[str, int]:
+        """Return how many of the pods each domain has. `planned` has the added pods of each node that the plan uses."""
+        if scope not in self._by_scope:
+            self._by_scope[scope] = [{room.name: scope.domain_of(room) for room in rooms} for rooms in self._rooms]
+        current, expected = self._by_scope[scope]
+        counts: dict[str, int] = {}
+        for name, domain in (current | {name: expected[name] for name in planned if name in expected}).items():
+            if domain is not None:
+                on_node = (self._running.get(name, 0) | planned.get(name, 0)) & pods
+                counts[domain] = counts.get(domain, 0) + on_node.bit_count()
+        return counts
+
+
+@dataclass(frozen=True, slots=True)
+class PodTopology:
+    """The constraints between one pod of a plan and all other pods.
+
+    Attributes:
+        bit: The set that contains only this pod. Pass it to `Room.with_pods` when the pod is placed.
+        conflicts: For each topology key, the pods that must not be in the same domain as this pod.
+        spread: Each spread constraint, with the pods that it counts.
+        needs: The pod's needs without those of its volumes, which do not affect which nodes count.
+        domains: The nodes of the plan.
+    """
+
+    bit: PodSet
+    conflicts: Mapping[str, PodSet]
+    spread: Sequence[tuple[Spread, PodSet]]
+    needs: Needs
+    domains: _Domains
+
+    @property
+    def is_constrained(self) -> bool:
+        """Whether other pods can keep this pod off a node."""
+        return bool(self.conflicts or self.spread)
+
+    def checker(self, in_use: Iterable[Room]) -> Callable[[Room], Rejection | None]:
+        """Return a function that returns why the pod cannot be added to a node, or None.
+
+        Args:
+            in_use: The nodes that the plan uses so far. The function is valid until one of them changes.
+        """
+        if not self.is_constrained:
+            return lambda _: None
+        planned = {room.name: room.planned & ~self.bit for room in in_use}
+        rivals = {key: self.domains.count(_Scope(key), pods, planned) for key, pods in self.conflicts.items()}
+        full = [(entry.topology_key, self._full_domains(entry, pods, planned)) for entry, pods in self.spread]
+
+        def why_rejected(room: Room) -> Rejection | None:
+            for key, counts in rivals.items():
+                if key in room.labels and counts.get(room.labels[key]):
+                    return Rejection(RejectionCause.ANTI_AFFINITY, f"is excluded by pod anti-affinity on {key}")
+            for key, domains in full:
+                if key not in room.labels:
+                    message = f"has no label {abbreviate(key)}, which the pod's topology spread requires"
+                    return Rejection(RejectionCause.LABELS, message)
+                if room.labels[key] in domains:
+                    message = f"would exceed the maxSkew of the pod's topology spread over {key}"
+                    return Rejection(RejectionCause.TOPOLOGY_SPREAD, message)
+            return None
+
+        return why_rejected
+
+    def is_equivalent_to(self, other: PodTopology) -> bool:
+        """Return whether a pod with the same needs has the same constraints. That also depends on its labels."""
+        counts_itself = [[bool(pods & entry.bit) for _, pods in entry.spread] for entry in (self, other)]
+        return self.conflicts == other.conflicts and counts_itself[0] == counts_itself[1]
+
+    def honoring_taints(self) -> PodTopology:
+        """Return the constraints that the pod would have with `nodeTaintsPolicy: Honor`."""
+        return replace(self, spread=[(entry._replace(honors_taints=True), pods) for entry, pods in self.spread])
+
+    def _full_domains(self, spread: Spread, pods: PodSet, planned: Mapping[str, PodSet]) -> set[str]:
+        """Return the domains that would be more than `maxSkew` ahead of the emptiest domain with this pod."""
+        scope = _Scope(
+            spread.topology_key,
+            tuple(entry.topology_key for entry in self.needs.spread),
+            self.needs.rules if spread.honors_affinity else (),
+            self.needs.tolerations if spread.honors_taints else _ALL_TAINTS,
+        )
+        counts = self.domains.count(scope, pods, planned)
+        lowest = min(counts.values(), default=0) if len(counts) >= spread.min_domains else 0
+        limit = lowest + spread.max_skew - bool(pods & self.bit)
+        return {domain for domain, count in counts.items() if count > limit}
+
+
+_UNCONSTRAINED: Final = PodTopology(0, {}, (), Needs(), _Domains((), (), {}))
