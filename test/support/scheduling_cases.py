@@ -1,6 +1,6 @@
-"""Generates a pending pod together with a node, running pods and volumes, for tests of the fit check.
+"""Generates a pending pod together with nodes, running pods and volumes, for tests of the fit check.
 
-Each pod selects the label `case` of its node, so that many cases can share a cluster. The amounts come from short
+Each pod selects the label `case` of its nodes, so that many cases can share a cluster. The amounts come from short
 lists, so that requests often match the free resources exactly.
 """
 
@@ -11,6 +11,9 @@ ZONE = "topology.kubernetes.io/zone"
 LEGACY_ZONE = "failure-domain.beta.kubernetes.io/zone"
 GPU = "example.com/gpu"
 RUNTIME_CLASS = {"metadata": {"name": "heavy"}, "handler": "heavy", "overhead": {"podFixed": {"cpu": "500m"}}}
+NAMESPACES = {"default": {}, "other": {"team": "a"}, "third": {"team": "b"}}
+CORDON = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
+_OFF = {"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}
 _LABELS = {"disk": ["ssd", "hdd", ""], "cores": ["4", "8", "08", "many"], ZONE: ["a", "b"], LEGACY_ZONE: ["a", "b"]}
 _EFFECTS = ["NoSchedule", "NoExecute", "PreferNoSchedule"]
 _REQUESTS = {
@@ -20,18 +23,11 @@ _REQUESTS = {
 }
 
 
-class Case:
-    """The objects of one case. `pod` and `node` are the pair under test. Objects are in the namespace `default`."""
-
+class _Generator:
     def __init__(self, seed):
         self._rng = random.Random(seed)
         self.name = f"case-{seed}"
         self.claims, self.volumes, self.classes = [], [], []
-        self.node = self._node()
-        rack = {"rack": self.name} if self._chance(0.5) else {}
-        self.neighbour = {"metadata": {"name": f"{self.name}-neighbour", "labels": rack}, "spec": {"taints": []}}
-        self.running = [self._running_pod(number) for number in range(self._rng.randrange(3))]
-        self.pod = self._pending_pod()
 
     def _chance(self, probability):
         return self._rng.random() < probability
@@ -44,6 +40,21 @@ class Case:
 
     def _several(self, make, most):
         return [make() for _ in range(self._rng.randint(1, most))]
+
+
+class Case(_Generator):
+    """The objects of one case. `pod` and `node` are the pair under test. Objects are in the namespace `default`."""
+
+    situation = "one node"
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.node = self._node()
+        rack = {"rack": self.name} if self._chance(0.5) else {}
+        self.neighbour = {"metadata": {"name": f"{self.name}-neighbour", "labels": rack}, "spec": {"taints": []}}
+        self.nodes = [self.node, self.neighbour]
+        self.running = [self._running_pod(number) for number in range(self._rng.randrange(3))]
+        self.pod = self._pending_pod()
 
     def _node(self):
         allocatable = {
@@ -184,3 +195,105 @@ class Case:
             spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": terms}}
         labels = self._some(0.15, {ZONE: ["a", "a__b"], LEGACY_ZONE: ["b", "a__b"]})
         return {"metadata": {"name": name, "labels": labels}, "spec": spec}
+
+
+class TopologyCase(_Generator):
+    """A pod with anti-affinity or topology spread, and several nodes. Only the first of them is usually large enough.
+
+    In the situation "drain", `pod` replaces a pod of the last node. In the situation "boot", the first node is off, and
+    `booted` is its Node after the boot. Running pods with the label `state` must be put into that state.
+    """
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.situation = self._pick("pending", "drain", "boot")
+        self._zone, self._host = f"{self.name}/zone", f"{self.name}/host"
+        self.nodes = [self._node(number) for number in range(self._rng.randint(2, 5))]
+        self.pod = self._pending_pod()
+        if self.situation == "boot":
+            self.booted = self.nodes.pop(0)
+            if self._chance(0.5):
+                self.nodes.insert(0, {**self.booted, "spec": {"taints": [_OFF, CORDON], "unschedulable": True}})
+        self.running = [self._running_pod(number) for number in range(self._rng.randint(1, 8))]
+        if self.situation == "drain":
+            metadata = {**self.pod["metadata"], "name": f"{self.name}-replaced"}
+            spec = {**self.pod["spec"], "nodeName": self.nodes[-1]["metadata"]["name"]}
+            self.running.append({"metadata": metadata, "spec": spec})
+
+    def _node(self, number):
+        name = f"{self.name}-{number}"
+        labels = {"case": self.name, "kubernetes.io/hostname": name, self._host: name}
+        labels |= self._some(0.9, {self._zone: ["a", "a", "b", "c", ""]})
+        taints = []
+        if number == 0 or self._chance(0.6):
+            labels["disk"] = "ssd"
+        if number and self._chance(0.4):
+            taints = [self._pick(CORDON, _OFF, {"key": "team", "effect": self._pick(*_EFFECTS)})]
+        is_large = number == 0 or (self.situation == "pending" and self._chance(0.15))
+        allocatable = {"cpu": "64" if is_large else "1", "pods": "110"}
+        return {
+            "metadata": {"name": name, "labels": labels},
+            "spec": {"taints": taints, "unschedulable": CORDON in taints},
+            "status": {"capacity": allocatable, "allocatable": allocatable},
+        }
+
+    def _pod(self, name, cpu):
+        labels = {"app": self._pick("web", "web", "web", "db"), **self._some(0.8, {"revision": ["1", "1", "2"]})}
+        namespace = self._pick("default", "default", "default", "default", *NAMESPACES)
+        container = {"name": "main", "image": "app", "resources": {"requests": {"cpu": cpu}}}
+        return {
+            "metadata": {"name": name, "namespace": namespace, "labels": labels},
+            "spec": {"containers": [container]},
+        }
+
+    def _running_pod(self, number):
+        pod = self._pod(f"{self.name}-running-{number}", "0")
+        pod["spec"]["nodeName"] = self._pick(self.nodes[0], *self.nodes)["metadata"]["name"]
+        pod["metadata"]["labels"] |= self._some(0.15, {"state": ["terminating", "terminating", "ended"]})
+        if self._chance(0.08):
+            pod["spec"]["affinity"] = {"podAntiAffinity": {REQUIRED: [self._anti_affinity_term()]}}
+        return pod
+
+    def _pending_pod(self):
+        pod = self._pod(self.name, "2")
+        spec = pod["spec"]
+        spec["nodeSelector"] = {"case": self.name, **self._some(0.3, {"disk": ["ssd"]})}
+        spec["tolerations"] = [{"key": key, "operator": "Exists"} for key in ("team", _OFF["key"]) if self._chance(0.3)]
+        if self._chance(0.35):
+            spec["affinity"] = {"podAntiAffinity": {REQUIRED: self._several(self._anti_affinity_term, 2)}}
+        if "affinity" not in spec or self._chance(0.2):
+            keys = self._rng.sample([self._zone, self._host, "kubernetes.io/hostname"], self._pick(1, 1, 2))
+            spec["topologySpreadConstraints"] = [self._spread(key) for key in keys]
+        return pod
+
+    def _selector(self, *key_fields):
+        """Return the fields that select pods by their labels."""
+        if self._chance(0.06):
+            return self._pick({}, {"labelSelector": {}})
+        operator = self._pick("In", "NotIn", "Exists")
+        expression = {"key": "app", "operator": operator, "values": ["db"] if operator.endswith("In") else []}
+        selector = {"matchLabels": {"app": "web"}} if self._chance(0.7) else {"matchExpressions": [expression]}
+        return {"labelSelector": selector, **self._some(0.3, {self._pick(*key_fields): [["revision"]]})}
+
+    def _anti_affinity_term(self):
+        by_name = {"key": "kubernetes.io/metadata.name", "operator": self._pick("In", "NotIn"), "values": ["other"]}
+        namespaces = {
+            "namespaces": [["other"], ["default", "third"]],
+            "namespaceSelector": [{}, {"matchExpressions": [by_name]}, {"matchLabels": {"team": "a"}}],
+        }
+        return {
+            "topologyKey": self._pick(self._zone, "kubernetes.io/hostname"),
+            **self._selector("matchLabelKeys", "mismatchLabelKeys"),
+            **self._some(0.3, namespaces),
+        }
+
+    def _spread(self, key):
+        policies = dict.fromkeys(("nodeAffinityPolicy", "nodeTaintsPolicy"), ("Honor", "Ignore"))
+        return {
+            "topologyKey": key,
+            "whenUnsatisfiable": "DoNotSchedule",
+            "maxSkew": self._pick(1, 1, 1, 2),
+            **self._selector("matchLabelKeys"),
+            **self._some(0.6, policies),
+            **self._some(0.25, {"minDomains": [2, 3, 4]}),
+        }
