@@ -21,7 +21,7 @@ from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.selectors import NAMESPACE
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.demand.pod_fit.fit import Room
@@ -137,7 +137,7 @@ class _Domains:
 
     def __init__(self, current: Iterable[Room], expected: Iterable[Room], running: Mapping[str, PodSet]) -> None:
         self._rooms = (list(current), list(expected))
-        self._running = running
+        self.running = running
         self._by_scope: dict[_Scope, list[dict[str, str | None]]] = {}
 
     def count(self, scope: _Scope, pods: PodSet, planned: Mapping[str, PodSet]) -> dict[str, int]:
@@ -148,7 +148,7 @@ class _Domains:
         counts: dict[str, int] = {}
         for name, domain in (current | {name: expected[name] for name in planned if name in expected}).items():
             if domain is not None:
-                on_node = (self._running.get(name, 0) | planned.get(name, 0)) & pods
+                on_node = (self.running.get(name, 0) | planned.get(name, 0)) & pods
                 counts[domain] = counts.get(domain, 0) + on_node.bit_count()
         return counts
 
@@ -176,7 +176,7 @@ class PodTopology:
         """Whether other pods can keep this pod off a node."""
         return bool(self.conflicts or self.spread)
 
-    def checker(self, in_use: Iterable[Room]) -> Callable[[Room], Rejection | None]:
+    def checker(self, in_use: Collection[Room]) -> Callable[[Room], Rejection | None]:
         """Return a function that returns why the pod cannot be added to a node, or None.
 
         Args:
@@ -187,8 +187,12 @@ class PodTopology:
         planned = {room.name: room.planned & ~self.bit for room in in_use}
         rivals = {key: self.domains.count(_Scope(key), pods, planned) for key, pods in self.conflicts.items()}
         full = [(entry.topology_key, self._full_domains(entry, pods, planned)) for entry, pods in self.spread]
+        counted = union([*self.conflicts.values(), *(pods for _, pods in self.spread)])
 
         def why_rejected(room: Room) -> Rejection | None:
+            if room.name not in planned and self.domains.running.get(room.name, 0) & counted:
+                # The pods of a machine that is off may start to count only when it is on.
+                return self.checker([*in_use, room])(room)
             for key, counts in rivals.items():
                 if key in room.labels and counts.get(room.labels[key]):
                     return Rejection(RejectionCause.ANTI_AFFINITY, f"is excluded by pod anti-affinity on {key}")

@@ -84,6 +84,10 @@ class TestWaking:
         choice = choose(replicas(1, **spread()), [machine("m")], [node("on"), node("m", is_off=True)], [web("on")])
         assert list(choice.wake) == ["m"]
 
+    def test_pod_on_a_kept_node_counts_once_its_machine_is_on(self):
+        nodes = [node("on"), node("m", is_off=True)]
+        assert not choose(replicas(1, **spread(nodeTaintsPolicy="Honor")), [machine("m")], nodes, [web("m")]).wake
+
     def test_pending_pod_without_constraints_avoids_a_pending_pod_that_repels_it(self):
         pods = [pending("db", cpu=2, **anti_affinity()), *replicas(1)]
         assert len(choose(pods, [machine("a"), machine("b")]).wake) == 2
