@@ -16,6 +16,7 @@ from homelab_autoscaler.demand.pod_fit.selectors import (
     Term,
     equal_labels,
     label_term,
+    matches,
     node_terms,
 )
 
@@ -87,8 +88,8 @@ class UsedPorts(NamedTuple):
 class AntiAffinity(NamedTuple):
     """Keeps a pod and the pods that match `selector` in different domains.
 
-    A domain is the set of nodes that have the same value of the label `topology_key`. If `is_exact` is false, the term
-    also depends on the labels of namespaces, which the operator does not read. `selector` may then match too many pods.
+    A domain is the set of nodes that have the same value of the label `topology_key`. If `is_exact` is false,
+    `selector` may match too many pods, for example because the operator does not read the labels of namespaces.
     """
 
     topology_key: str
@@ -231,6 +232,9 @@ def _anti_affinity(term: PodAffinityTerm, metadata: ObjectMeta) -> Iterator[Anti
         requirements = label_term(term.namespace_selector)
         by_name = [entry._replace(key=NAMESPACE) for entry in requirements if entry.key == _NAMESPACE_NAME_LABEL]
         yield AntiAffinity(term.topology_key, (*labels, *by_name), is_exact=len(by_name) == len(requirements))
+        if by_name and matches(requirements, {}):
+            # kube-scheduler 1.34 applies a selector with only `NotIn` or `DoesNotExist` to all namespaces.
+            yield AntiAffinity(term.topology_key, labels, is_exact=False)
 
 
 def _spread(constraint: SpreadConstraint, metadata: ObjectMeta) -> Spread:

@@ -170,6 +170,11 @@ class TestMoving:
         (entry,) = unplaced([node("m"), node("a"), node("full", cpu=0)], [web("a"), web("m", **spread())])
         assert (entry.obstacle, entry.fits_if_taints_honored) == (RejectionCause.TOPOLOGY_SPREAD, False)
 
+    def test_negative_namespace_selector_is_assumed_to_match_every_namespace(self):
+        not_other = {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": ["other"]}
+        moved = web("m", **anti_affinity(namespaceSelector={"matchExpressions": [not_other]}))
+        assert unplaced([node("m"), node("a")], [web("a", metadata=ELSEWHERE), moved])
+
     def test_namespace_selector_with_unknown_labels_is_assumed_to_match(self):
         pods = [web("a", metadata=ELSEWHERE), web("m", **anti_affinity(**BY_TEAM))]
         assert unplaced([node("m"), node("a")], pods)
