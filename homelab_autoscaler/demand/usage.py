@@ -18,9 +18,8 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.pod_fit.fit import why_uncertain
+from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
@@ -32,8 +31,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pod_fit.fit import Room
-    from homelab_autoscaler.demand.pod_fit.needs import Needs
+    from homelab_autoscaler.demand.pod_fit.moves import UnplacedPod
     from homelab_autoscaler.demand.pod_fit.selectors import Term
     from homelab_autoscaler.demand.trigger import Trigger
 
@@ -161,37 +159,22 @@ class Usage:
         return {key_of(slot): record for slot in self.view.all(Node) if (record := MovedPods.read(slot))}
 
     def _find_unplaced(self, pods: Sequence[PodSummary], own_node: str) -> Iterable[BlockingPod]:
-        """Place the pods on the other nodes, largest first, and yield those that are left over."""
-        rooms = {name: room for name, room in self._destinations.items() if name != own_node}
-        entries = ((pod, self.view.storage.needs_of(pod)) for pod in pods)
-        for pod, needs in sorted(entries, key=lambda entry: _size(entry[1]), reverse=True):
-            fitting = (room for room in rooms.values() if not why_uncertain(needs, pod.metadata.labels, room))
-            if (room := next(fitting, None)) is not None:
-                rooms[room.name] = room.with_pods([needs])
-            elif needs.problem:
-                yield BlockingPod(pod, f"cannot be moved ({needs.problem})", "correct or delete the pod")
-            elif needs.unmodelled:
-                yield BlockingPod(
-                    pod,
-                    f"has {needs.unmodelled}, which the operator cannot check on other nodes",
-                    f"{_SCALE_TO_ZERO}, or {_IGNORE}",
-                )
-            else:
-                yield BlockingPod(
-                    pod, "fits on no other node that stays on", f"{_SCALE_TO_ZERO}, or make room on such a node"
-                )
+        """Return the pods for which the other nodes have no certain place."""
+        evicted = filter(is_workload, self.view.pods_on(own_node))
+        unplaced = self._destinations.find_unplaced(pods, own_node, evicted)
+        return [BlockingPod(entry.pod, entry.reason, _fix_placement(entry)) for entry in unplaced]
 
     @cached_property
-    def _destinations(self) -> dict[str, Room]:
-        """The room on each node that accepts pods and is expected to stay, by node name."""
+    def _destinations(self) -> Destinations:
+        """The nodes that accept pods and are expected to stay."""
         view = self.view
         leaving = {slot.spec.kubernetes_node_name for slot in view.all(Node) if not self._stays_on(slot)}
-        rooms = current_rooms(view.all(CoreNode), view.all(PodSummary))
-        return {
-            node.name: rooms[node.name]
-            for node in sorted(view.all(CoreNode), key=lambda node: node.name)
+        staying = (
+            node.name
+            for node in view.all(CoreNode)
             if node.name not in leaving and unusable_reason(node, ()) is None and not is_being_scaled_down(node)
-        }
+        )
+        return Destinations(staying, view.all(CoreNode), view.all(PodSummary), view.storage)
 
     def _stays_on(self, slot: Node) -> bool:
         inputs = self.view.availability(slot)
@@ -272,7 +255,9 @@ def _check_replacement(pod: PodSummary) -> BlockingPod | None:
     return None
 
 
-def _size(needs: Needs) -> tuple[int, int, int]:
-    """Return a sort key that is highest for the pods that are hardest to place."""
-    requests = dict(needs.requests)
-    return len(needs.rules), requests.get("cpu", 0), requests.get("memory", 0)
+def _fix_placement(unplaced: UnplacedPod) -> str:
+    if unplaced.fits_if_taints_honored:
+        return "set nodeTaintsPolicy: Honor in its topologySpreadConstraints"
+    if unplaced.obstacle is not None:
+        return "make that constraint a preference, or run fewer replicas"
+    return f"{_SCALE_TO_ZERO}, let it run on a node that stays on, or {_IGNORE}"

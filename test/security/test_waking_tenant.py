@@ -74,7 +74,7 @@ def test_woken_machine_is_released_when_the_tenants_pdb_lets_its_pod_move(cluste
     pool.until("the PodDisruptionBudget keeps the machine", lambda: 'PodDisruptionBudget "all"' in idle_messages())
 
     tenant.client.delete(PodDisruptionBudget, "all", tenant.name)
-    pool.until("the pod cannot move", lambda: "fits on no other ready node" in idle_messages())
+    pool.until("the pod cannot move", lambda: "fits on no other node that stays on" in idle_messages())
     cluster.add_hardware("idle-spare", on=True)
     pool.until(
         "the spare node exists", lambda: "node-idle-spare" in {n.name for n in cluster.client.list(CoreNode).items}

@@ -166,6 +166,7 @@ FULL_OBJECTS = [
             wake_on_demand={
                 "pods": "Pinned",
                 "idleTimeout": "5m",
+                "preferNoSchedule": False,
                 "ignorePods": [
                     {"namespace": "a"},
                     {

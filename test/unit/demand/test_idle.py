@@ -29,6 +29,14 @@ SCRATCH = [{"name": "scratch", "emptyDir": {}}]
 DEVICE = [{"name": "dev", "hostPath": {"path": "/dev"}}]
 TOLERATE_ALL = [{"operator": "Exists"}]
 IN_DEPLOYMENT = {"labels": {"app": "web", "pod-template-hash": "1"}}
+SPREAD = [
+    {
+        "topologyKey": names.LABEL_HOSTNAME,
+        "maxSkew": 1,
+        "whenUnsatisfiable": "DoNotSchedule",
+        "labelSelector": {"matchLabels": {"app": "web"}},
+    }
+]
 NO_ROOM = "fits on no other node that stays on"
 
 
@@ -182,6 +190,7 @@ RELEASED = {
         ignoring_labels(("app", "In", ["web"]), ("app", "Exists"), ("x", "NotIn", ["y"]), ("x", "DoesNotExist")),
     ],
     "ignored pod that is nominated": [pending("m"), ignoring()],
+    "anti-affinity that the other node satisfies": [pod(affinity=anti_affinity())],
     "PDB that allows all evictions": [pod("a"), pod("b"), pdb(2)],
     "PDB of other pods": [pod(), pdb(0, app="db"), pdb(0, "elsewhere", metadata={"namespace": "other"})],
     "other machine stays on": [pod(), slot("other"), claim("other", "Manual")],
@@ -237,8 +246,12 @@ KEPT = {
     "two PDBs": ([pod(), pdb(1), pdb(1, "second")], "several PodDisruptionBudgets"),
     "pods that fit only one by one": ([pod("a", cpu="3"), pod("b", cpu="2")], f"Pod lab/b {NO_ROOM}"),
     "other node is full": ([pod(), pod("db", on="other", cpu="3500m")], NO_ROOM),
-    "unmodelled constraint": ([pod(affinity=anti_affinity())], "has pod anti-affinity"),
+    "unmodelled constraint": ([pod(schedulerName="other")], "has a custom scheduler"),
     "repelled by another pod": ([pod(), pod("db", on="other", affinity=anti_affinity())], NO_ROOM),
+    "spread that counts the cordoned node": (
+        [pod(topologySpreadConstraints=SPREAD), pod("second", on="other")],
+        "because of its topology spread. Fix: set nodeTaintsPolicy: Honor",
+    ),
     "other node is not ready": ([pod(), node("other", "False")], NO_ROOM),
     "other node is cordoned": (
         [pod(tolerations=[{"key": names.TAINT_UNSCHEDULABLE}]), node("other", unschedulable=True)],
