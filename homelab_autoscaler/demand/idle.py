@@ -72,7 +72,7 @@ class Candidate:
         claim: The claim.
         evicted: The pods that a release would evict, except Longhorn's instance manager.
         blocking_pods: The pods that need the machine.
-        stray_tasks: The pods, such as those of small Jobs, that have to end first but do not restart the timeout.
+        awaited_tasks: The pods, such as those of small Jobs, that have to end first but do not restart the timeout.
         idle_since: The start of the idle timeout. It has no meaning while `blocking_pods` is not empty.
         blocker: What else keeps the machine on, or "".
         blocked_until: When the passing of time may end that, or None.
@@ -83,7 +83,7 @@ class Candidate:
     claim: NodeClaim
     evicted: Sequence[PodSummary]
     blocking_pods: Sequence[BlockingPod]
-    stray_tasks: Sequence[BlockingPod]
+    awaited_tasks: Sequence[BlockingPod]
     idle_since: datetime
     blocker: str = ""
     blocked_until: datetime | None = None
@@ -96,7 +96,7 @@ class Candidate:
     @property
     def is_free(self) -> bool:
         """Whether only the idle timeout keeps the machine on."""
-        return not (self.blocking_pods or self.stray_tasks or self.blocker)
+        return not (self.blocking_pods or self.awaited_tasks or self.blocker)
 
     def is_due(self, now: datetime) -> bool:
         """Return whether the claim is to be released now."""
@@ -104,7 +104,7 @@ class Candidate:
 
     def stray_pod(self, now: datetime) -> StrayPod | None:
         """Return the claim's `status.strayPod`."""
-        pods = [entry.pod for entry in self.blocking_pods or (self.stray_tasks if now >= self.due_at else ())]
+        pods = [entry.pod for entry in self.blocking_pods or (self.awaited_tasks if now >= self.due_at else ())]
         if self.blocker or not pods or not set(templates_of(self.claim)).isdisjoint(map(template_key, pods)):
             return None
         stored = self.claim.status.stray_pod
@@ -118,9 +118,9 @@ class Candidate:
         if self.blocker:
             message = f"no running pod needs the machine, but it stays on: {self.blocker}"
             return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, message)
-        if self.stray_tasks:
+        if self.awaited_tasks:
             when = f"the machine is released at {format_time(self.due_at)}, or as soon as its running tasks have ended"
-            return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, f"{when}. {_describe(self.stray_tasks)}")
+            return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, f"{when}. {_describe(self.awaited_tasks)}")
         message = f"no pod needs the machine, so it is released at {format_time(self.due_at)}"
         return new_condition(ClaimCondition.IDLE, True, NOT_NEEDED, message)
 
@@ -190,7 +190,9 @@ def plan_releases(
             if group is not None and not slot.deleting and is_candidate(claim, group):
                 pods, since = usage.pods_to_evict(slot), _idle_since(usage, slot, claim, seen_pods)
                 evicted = [pod for pod in pods if not is_instance_manager(pod)]
-                candidates.append(Candidate(slot, group, claim, evicted, *_sort_out(usage, slot, claim, pods), since))
+                candidates.append(
+                    Candidate(slot, group, claim, evicted, *_split_blocking_pods(usage, slot, claim, pods), since)
+                )
     # The last ones stay on for `minSize`: the cheapest, and then the oldest. A wasted boot must not replace them.
     candidates.sort(key=lambda entry: (hourly_rate(entry.slot), entry.claim.status.ready_at or now, key_of(entry.slot)))
     candidates.reverse()
@@ -222,16 +224,16 @@ def _timeout(group: Group) -> timedelta:
     return (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout
 
 
-def _sort_out(
+def _split_blocking_pods(
     usage: Usage, slot: Node, claim: NodeClaim, pods: Sequence[PodSummary]
 ) -> tuple[list[BlockingPod], list[BlockingPod]]:
-    """Return `Candidate.blocking_pods` and `Candidate.stray_tasks` for these pods."""
+    """Return `Candidate.blocking_pods` and `Candidate.awaited_tasks` for these pods."""
     entries = usage.find_blocking_pods(slot, pods)
-    stray = usage.find_fitting(slot, [e.pod for e in entries if e.pod.is_task and not _has_waited(e.pod, claim)])
-    return [e for e in entries if e.pod.uid not in stray], [e for e in entries if e.pod.uid in stray]
+    fitting = usage.find_fitting(slot, [e.pod for e in entries if e.pod.is_task and not _woke_machine(e.pod, claim)])
+    return [e for e in entries if e.pod.uid not in fitting], [e for e in entries if e.pod.uid in fitting]
 
 
-def _has_waited(pod: PodSummary, claim: NodeClaim) -> bool:
+def _woke_machine(pod: PodSummary, claim: NodeClaim) -> bool:
     """Return whether the machine was woken for this very pod, so that no other node had room for it then."""
     created_at, ready_at = pod.metadata.creation_timestamp, claim.status.ready_at
     return bool(created_at and ready_at and created_at < ready_at) and template_key(pod) in templates_of(claim)
@@ -249,7 +251,7 @@ def _idle_since(usage: Usage, slot: Node, claim: NodeClaim, seen_pods: Sequence[
     past = [(pod, now) for pod in seen_pods if pod.state.node_name == node_name and pod.uid not in running]
     past += [(pod, pod.state.ended_at) for pod in usage.view.pods_on(node_name) if pod.state.ended_at is not None]
     for pod, ended_at in past:
-        if since < ended_at <= now and is_workload(pod) and _sort_out(usage, slot, claim, [pod])[0]:
+        if since < ended_at <= now and is_workload(pod) and _split_blocking_pods(usage, slot, claim, [pod])[0]:
             since = ended_at
     return since
 
@@ -269,6 +271,9 @@ def _find_blockers(
         yield reason, None
     if is_under_test(slot):
         yield "a power test is running", None
+    if slot.spec.paused and any(map(is_instance_manager, view.pods_on(name))):
+        # A paused slot gets no new claim, so a drain that Longhorn blocks could not be given up.
+        yield f"its slot is paused and it runs Longhorn. Run `homelab-autoscaler unclaim {slot.name}`", None
     is_disabled = annotations.get(names.ANNOTATION_SCALE_DOWN_DISABLED) == "true"
     if is_disabled and names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR not in annotations:
         yield f"node {name} has the annotation {names.ANNOTATION_SCALE_DOWN_DISABLED}", None

@@ -129,7 +129,7 @@ class Usage:
         if is_ignored(pod, self.view.group_of(slot)):
             if budgets:  # The drain leaves an ignored pod alone if it comes back, which would bypass the budget.
                 yield _check_return(
-                    pod, [entry for entry in releases if entry.is_near(pod.state.scheduled_at)], self.now
+                    pod, [entry for entry in releases if entry.is_within_window(pod.state.scheduled_at)], self.now
                 )
             yield _Eviction.ALWAYS
         yield _check_return(pod, releases, self.now)

@@ -72,13 +72,18 @@ class MovedPods:
     def is_replaced_by(self, pod: KubeObject, now: datetime) -> bool:
         """Return whether the pod replaces one that the release evicted within the last day."""
         created_at = pod.metadata.creation_timestamp
-        return self._lists(pod, now) and created_at is not None and created_at >= self.at and self.is_near(created_at)
+        return (
+            self._lists(pod, now)
+            and created_at is not None
+            and created_at >= self.at
+            and self.is_within_window(created_at)
+        )
 
     def is_stuck(self, pod: KubeObject, now: datetime) -> bool:
         """Return whether a release was given up because of the pod within the last day."""
-        return self.stuck and self._lists(pod, now) and self.is_near(pod.metadata.creation_timestamp)
+        return self.stuck and self._lists(pod, now) and self.is_within_window(pod.metadata.creation_timestamp)
 
-    def is_near(self, at: datetime | None) -> bool:
+    def is_within_window(self, at: datetime | None) -> bool:
         """Return whether a time is before the release or soon after it, and so not part of a later boot."""
         return at is not None and at <= self.at + _REPLACEMENT_WINDOW
 

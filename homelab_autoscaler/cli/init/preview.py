@@ -50,10 +50,15 @@ def _describe_node(usage: Usage, slot: Node) -> Iterator[str]:
     pods = usage.pods_to_evict(slot)
     blocking_pods = usage.find_blocking_pods(slot, pods)
     staying = {entry.pod.uid for entry in blocking_pods}
-    yield f"{slot.name} will {'stay on while these pods need it:' if staying else 'be powered off.'}"
+    yield f"These pods keep {slot.name} on:" if staying else f"No pod keeps {slot.name} on."
     yield from (f"  {entry.describe()}" for entry in blocking_pods)
     for pod in sorted(pods, key=key_of):
         if pod.uid not in staying and not is_instance_manager(pod):
             loss = f', and loses the data in its emptyDir volume "{pod.state.empty_dir}"' if pod.state.empty_dir else ""
-            fate = "moves to another node" if usage.find_fitting(slot, [pod]) else "is evicted and may stay pending"
-            yield f"  {'Afterwards, pod' if staying else 'Pod'} {pod.key} {fate}{loss}."
+            yield f"  {'Afterwards, pod' if staying else 'Pod'} {pod.key} {_describe_eviction(usage, slot, pod)}{loss}."
+
+
+def _describe_eviction(usage: Usage, slot: Node, pod: PodSummary) -> str:
+    if not pod.controller_kind:
+        return "is deleted and not replaced"
+    return "moves to another node" if usage.find_fitting(slot, [pod]) else "is evicted and may stay pending"

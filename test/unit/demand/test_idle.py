@@ -54,8 +54,8 @@ def node(name, ready="True", metadata=None, **spec):
     return make(CoreNode, name, {"namespace": "", "labels": labels, **(metadata or {})}, spec=spec, status=status)
 
 
-def slot(name, group="pool", annotations=None):
-    spec = {"kubernetesNodeName": name, "startupPodSpec": {"image": "on"}, "shutdownPodSpec": {"image": "off"}}
+def slot(name, group="pool", annotations=None, **spec):
+    spec |= {"kubernetesNodeName": name, "startupPodSpec": {"image": "on"}, "shutdownPodSpec": {"image": "off"}}
     return make(Node, name, {"labels": {names.LABEL_GROUP: group}, "annotations": annotations or {}}, spec=spec)
 
 
@@ -216,6 +216,7 @@ KEPT = {
     "tolerates the cordon": ([annotated(SAFE, "true", tolerations=TOLERATE_ALL)], '"operator: Exists" without a key'),
     "Longhorn is not safe to evict": ([instance_manager(annotations={SAFE: "false"})], "safe-to-evict: false"),
     "Longhorn was stuck": ([instance_manager(), moved(20, stuck=True), ignoring()], f"attempt is at {ago(20 - 1440)}"),
+    "Longhorn on a paused slot": ([instance_manager(), slot("m", paused=True)], "its slot is paused"),
     "InstanceManager of another project": ([instance_manager("example.org/v1")], "hostPath"),
     "ignored, but not safe to evict": ([annotated(SAFE, "false"), ignoring()], "safe-to-evict: false"),
     "ignored, but has a PDB": ([pod(), ignoring(), pdb(0)], "PodDisruptionBudget"),
