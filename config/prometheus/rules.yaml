@@ -239,7 +239,7 @@ spec:
           annotations:
             summary: Pod {{ $labels.stray_pod }} keeps machine {{ $labels.slot }} on
             description: For a day, only pods that did not wake the machine have kept it on. Run "homelab-autoscaler explain {{ $labels.slot }}" for the fix.
-            runbook_url: docs/reference/reasons.md#neededbypods
+            runbook_url: docs/guides/monitoring.md#keptonbystraypod
         - alert: HomelabAutoscalerClusterAutoscalerDisconnected
           expr: max by (group) (homelab_autoscaler_group_condition{condition="AutoscalerConnected",reason="Disconnected"}) == 1
           for: 5m

@@ -8,9 +8,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 DEFAULT_PRIORITY_CUTOFF: Final = -10
@@ -28,14 +25,6 @@ class Trigger:
 
     namespaces: tuple[str, ...] = ()
     priority_cutoff: int = DEFAULT_PRIORITY_CUTOFF
-
-    @classmethod
-    def reported_by(cls, groups: Iterable[Group]) -> Trigger:
-        """Return the limits that the operator reports in the status of its pools, or else the defaults."""
-        status = next((group.status.wake_on_demand for group in groups if group.status.wake_on_demand), None)
-        if status is None or status.priority_cutoff is None:
-            return cls()
-        return cls(tuple(status.namespaces or ()), status.priority_cutoff)
 
     def why_ignored(self, pod: PodSummary) -> str:
         """Return why the pod wakes no machine, whatever the machines are, or "" if it may wake one."""

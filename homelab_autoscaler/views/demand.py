@@ -8,9 +8,11 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
 from homelab_autoscaler.demand.backoff import WakeRecord
 from homelab_autoscaler.demand.idle import is_released_when_idle, release_due_at
+from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.views.models import IdleReport, WakeOnDemandReport
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
@@ -32,6 +34,14 @@ def wake_on_demand_report(group: Group | None) -> WakeOnDemandReport | None:
         return None
     status = group.status.wake_on_demand
     return WakeOnDemandReport(spec.pods, spec.idle_timeout.total_seconds(), status.unserved_pods if status else None)
+
+
+def reported_trigger(groups: Iterable[Group]) -> Trigger:
+    """Return the limits that the operator reports in the status of its pools, or else the defaults."""
+    status = next((group.status.wake_on_demand for group in groups if group.status.wake_on_demand), None)
+    if status is None or status.priority_cutoff is None:
+        return Trigger()
+    return Trigger(tuple(status.namespaces or ()), status.priority_cutoff)
 
 
 def backoff_ends(slot: Node, now: datetime) -> dict[str, datetime]:

@@ -8,10 +8,10 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.demand.cluster import key_of, read_cluster_view
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.slot.ignored_pods import is_instance_manager
+from homelab_autoscaler.views.demand import reported_trigger
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -33,7 +33,7 @@ def preview_pods(installation: Installation, groups: Sequence[Group], slots: Seq
         return
     all_groups = {key_of(group): group for group in (*view.all(Group), *groups)}
     view = view.replacing({Group: list(all_groups.values()), Node: [*view.all(Node), *slots]})
-    usage = Usage(view, Trigger.reported_by(view.all(Group)), installation.clock.now())
+    usage = Usage(view, reported_trigger(view.all(Group)), installation.clock.now())
     for slot in slots:
         if (group := view.group_of(slot)) is not None and not group.uses_cluster_autoscaler:
             yield from map(sanitize_message, _describe_node(usage, slot))

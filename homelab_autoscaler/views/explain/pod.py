@@ -10,8 +10,8 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node, PowerState
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.views.base import JsonView
+from homelab_autoscaler.views.demand import reported_trigger
 from homelab_autoscaler.views.explain.features import pool_conditions
 from homelab_autoscaler.views.models import Action, Line
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
@@ -84,7 +84,7 @@ def explain_pod(
 ) -> PodExplanation:
     """Explain a pod with the limits that the running operator reports in the status of its pools."""
     groups = view.all(Group)
-    verdict = WakePlanner(view, Trigger.reported_by(groups), settings, now).explain(pod)
+    verdict = WakePlanner(view, reported_trigger(groups), settings, now).explain(pod)
     bound = (slot for slot in view.all(Node) if slot.spec.kubernetes_node_name == pod.state.node_name)
     slot = verdict.slot or next(bound, None)
     actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
@@ -108,7 +108,7 @@ def explain_pod_partly(
     pod: PodSummary, groups: Sequence[Group], denial: str, commands: CommandBuilder
 ) -> PodExplanation:
     """Explain a pod to a user who may not list all that the planner needs. `denial` is the API server's message."""
-    ignored = Trigger.reported_by(groups).why_ignored(pod)
+    ignored = reported_trigger(groups).why_ignored(pod)
     verdict = f"it wakes no machine, because {ignored}"
     if not ignored:
         verdict = "it is unschedulable. Its events show what the operator has decided"

@@ -166,7 +166,7 @@ FULL_OBJECTS = [
             wake_on_demand={
                 "pods": "Pinned",
                 "idleTimeout": "5m",
-                "preferNoSchedule": False,
+                "preferNoSchedule": True,
                 "ignorePods": [
                     {"namespace": "a"},
                     {

@@ -106,6 +106,7 @@ READABLE_CONDITIONS = {
         "the writer checks whether it has already reported the condition",
     ),
     "AUTOSCALER_CONNECTED": "a new leader keeps what the previous leader reported",
+    "DRAIN_BLOCKED": "starts the timer after which an idle release is given up, which keeps the machine on",
     "IDLE": "stores the idle timer, which must survive a restart",
     "INVALID_SLOT": "computed in the same reconcile, not read from the API server",
     "LOCKED": "selects the reason of a claim that missed its deadline",

@@ -293,7 +293,7 @@ spec:
         - alert: HomelabAutoscalerKeptOnByStrayPod
           annotations:
             description: 'For a day, only pods that did not wake the machine have kept it on. Run "homelab-autoscaler explain {{ "{{" }} $labels.slot }}" for the fix.'
-            runbook_url: 'docs/reference/reasons.md#neededbypods'
+            runbook_url: 'docs/guides/monitoring.md#keptonbystraypod'
             summary: 'Pod {{ "{{" }} $labels.stray_pod }} keeps machine {{ "{{" }} $labels.slot }} on'
           expr: 'time() - min by (group, slot, stray_pod) (homelab_autoscaler_slot_stray_pod_since_timestamp_seconds) > 86400'
           labels:
