@@ -281,3 +281,16 @@ def test_each_panel_of_the_optional_features_has_data(promtool, cluster, metrics
         if OPTIONAL_METRICS.search(expression)
     ]
     promtool(series | constant_series(metrics), promql_expr_test=checks)
+
+
+def test_alert_names_the_pod_that_keeps_a_machine_on(cluster, metrics, promtool):
+    cluster.apply_group(wakeOnDemand={})
+    cluster.add_machine("b", boot_seconds=5)
+    cluster.claim_and_wait_until_ready("b", call=Call.WAKE_ON_DEMAND)
+    cluster.create_pod("bare", "node-b")
+    cluster.run(5)
+    ((name, values),) = (entry for entry in constant_series(metrics).items() if "stray_pod" in entry[0])
+    # promtool's clock starts at zero, so the timestamp is shifted to a day before that.
+    since = float(values.partition("x")[0]) - cluster.clock.now().timestamp() - DAY
+    labels = {"group": "pool", "slot": "b", "stray_pod": "lab/bare"}
+    promtool({name: f"{since:f}x90"}, alert_rule_test=[expect_alert("KeptOnByStrayPod", 1, labels)])

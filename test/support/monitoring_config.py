@@ -12,7 +12,9 @@ RULE_FILE = yaml.load((ROOT / "config/prometheus/rules.yaml").read_text(), yaml.
 ALERTS = {
     rule["alert"].removeprefix("HomelabAutoscaler"): rule for group in RULE_FILE["groups"] for rule in group["rules"]
 }
-OPTIONAL_METRICS = re.compile(r"group_ups_|group_unserved_pods|slot_shed|slot_(wake_backoff|idle_release|off_since)")
+OPTIONAL_METRICS = re.compile(
+    r"group_ups_|group_unserved_pods|slot_shed|slot_(wake_backoff|idle_release|stray_pod|off_since)"
+)
 """The metrics that exist only for pools with wake on demand, a UPS or maintenance wake."""
 _VARIABLE_VALUES = {"$job": "manager", "$group": ".*", "$__range": "1h", "$__rate_interval": "2m"}
 
