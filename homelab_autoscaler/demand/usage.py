@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Taint
+from homelab_api.core import CoreNode
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node
@@ -20,6 +20,7 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.moves import Destinations
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import DRAIN_TAINTS
 from homelab_autoscaler.demand.pod_fit.selectors import label_term, matches
 from homelab_autoscaler.phase import is_being_scaled_down, unusable_reason
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
@@ -38,9 +39,6 @@ if TYPE_CHECKING:
 _MIN_STAY: Final = timedelta(hours=1)
 """Pods are not moved to a machine whose claim expires sooner than this."""
 _NEVER: Final = datetime.max.replace(tzinfo=UTC)
-_CORDON_TAINTS: Final = tuple(
-    Taint(key=key, effect="NoSchedule") for key in (names.TAINT_DRAINING, names.TAINT_UNSCHEDULABLE)
-)
 _ANNOTATE: Final = f"annotate the pod with {names.ANNOTATION_SAFE_TO_EVICT}=true"
 _IGNORE: Final = "add the pod to wakeOnDemand.ignorePods of the pool"
 _SCALE_TO_ZERO: Final = "scale its workload to zero while it is unused"
@@ -222,7 +220,7 @@ def _check_budgets(
 
 def _check_return(pod: PodSummary, releases: Sequence[MovedPods], now: datetime) -> BlockingPod | None:
     """Check whether the pod's replacement would be, or has been, placed on the machine again."""
-    tolerating = [next((t for t in pod.needs.tolerations if t.tolerates(taint)), None) for taint in _CORDON_TAINTS]
+    tolerating = [next((t for t in pod.needs.tolerations if t.tolerates(taint)), None) for taint in DRAIN_TAINTS]
     if tolerating[0] is not None and all(tolerating):
         toleration = f'for the key "{tolerating[0].key}"' if tolerating[0].key else '"operator: Exists" without a key'
         reason = f"would come back to the cordoned node, because of its toleration {toleration}"

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 
 _CORDON: Final = Taint(key=names.TAINT_UNSCHEDULABLE, effect="NoSchedule")
-_DRAINING: Final = Taint(key=names.TAINT_DRAINING, effect="NoSchedule")
+DRAIN_TAINTS: Final = (Taint(key=names.TAINT_DRAINING, effect="NoSchedule"), _CORDON)
+"""The taints of a node while the operator drains it."""
 _UNKNOWN_DISK: Final = {"ephemeral-storage": "1Ei"}
 """Every node has a disk, but users rarely configure its size."""
 
@@ -57,7 +58,7 @@ def current_rooms(nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict
 
 def draining_room(room: Room) -> Room:
     """Return a node's room with the taints that it has while the operator drains it."""
-    return replace(room, taints=(*room.taints, _CORDON, _DRAINING))
+    return replace(room, taints=(*room.taints, *DRAIN_TAINTS))
 
 
 def expected_room(
