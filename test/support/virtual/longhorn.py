@@ -35,8 +35,8 @@ _CRD: Final = {
 class Longhorn(Controller[str]):
     """Runs the pod `longhorn-system/instance-manager-<node>` on every ready node except the cluster's host.
 
-    The pod's budget is deleted once the node is cordoned, has no attached volume and holds no last replica. The pod is
-    not created again while the node is cordoned. A volume is attached while a pod on the node uses a
+    The pod's budget is deleted once the node is cordoned and has no attached volume. Replicas are not simulated.
+    The pod is not created again while the node is cordoned. A volume is attached while a pod on the node uses a
     PersistentVolumeClaim of the storage class `longhorn`.
     """
 
@@ -45,8 +45,6 @@ class Longhorn(Controller[str]):
     def __init__(self, cluster: VirtualCluster) -> None:
         informers = InformerSet(cluster.plane.server.local(), cluster.time)
         super().__init__(cluster.plane.server.local(), cluster.time, informers)
-        self._cluster = cluster
-        self._last_replica_nodes: set[str] = set()
         self._nodes = self.informer(resources.NODES)
         self._pods = self.informer(resources.PODS)
         self._claims = self.informer(resources.PERSISTENT_VOLUME_CLAIMS)
@@ -58,11 +56,6 @@ class Longhorn(Controller[str]):
         cluster.spawn(informers.run())
         cluster.spawn(self.run())
 
-    def set_last_replica(self, node: str, *, held: bool = True) -> None:
-        """Set whether the node holds the last replica of a volume, which keeps its budget in place."""
-        (self._last_replica_nodes.add if held else self._last_replica_nodes.discard)(node)
-        self._cluster.call_in_loop(lambda: self.queue.add(node))
-
     def _pod_changed(self, pod: JsonObject) -> None:
         if (node := objects.spec(pod).get("nodeName")) and (objects.namespace(pod) == NAMESPACE or _claim_keys(pod)):
             self.queue.add(node)
@@ -72,7 +65,7 @@ class Longhorn(Controller[str]):
         pod, budget = self._pods.get((NAMESPACE, name)), self._budgets.get((NAMESPACE, name))
         labels = {"longhorn.io/component": "instance-manager", "longhorn.io/node": key}
         if node is None or objects.spec(node).get("unschedulable"):
-            if budget and key not in self._last_replica_nodes and not self._has_attached_volume(key):
+            if budget and not self._has_attached_volume(key):
                 await self.client.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, name))
         elif key != "host" and objects.condition_is(node, "Ready"):
             if budget is None:
