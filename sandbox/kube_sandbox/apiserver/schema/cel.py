@@ -51,6 +51,7 @@ _RESERVED = frozenset(
     ]
 )
 _OLD_SELF = re.compile(r"\boldSelf\b")
+_USES_WHOLE_VALUE = re.compile(r"\b(self|oldSelf)\b(?!\.\w+\b(?!\())")
 
 
 class CelError(ValueError):
@@ -158,6 +159,8 @@ class ValidationRule:
             return []
         if updating and not self.transition and old is not UNSET and old == value:
             return []
+        if not path:
+            value, old = _used_fields(value, self.rule), _used_fields(old, self.rule)
         try:
             variables = {"self": to_cel_value(value, shape, self.rule)}
             if self.transition:
@@ -196,6 +199,17 @@ class ValidationRule:
         if self.reason == "FieldValueRequired":
             return Cause(self.reason, f"Required value: {text}", field)
         return Cause(self.reason, f"Duplicate value: {go_value(value)}", field)
+
+
+def _used_fields(body: Any, rule: str) -> Any:
+    """Return the part of a whole object that a rule can read, so that other changes keep its cached result valid."""
+    if not isinstance(body, dict):
+        return body
+    is_whole = _USES_WHOLE_VALUE.search(rule)
+    used = {key: item for key, item in body.items() if is_whole or escape_identifier(key) in rule}
+    if "metadata" in used:  # kube-apiserver shows a rule only these two fields.
+        used["metadata"] = {key: item for key, item in used["metadata"].items() if key in {"name", "generateName"}}
+    return used
 
 
 class _FloatForIntegerError(ValueError):
