@@ -26,6 +26,7 @@ ROOT = HERE.parents[1]
 KIND = os.environ.get("KIND", "kind")
 CLUSTER = os.environ.get("KIND_CLUSTER", "homelab-e2e")
 CONTROL_PLANE = f"{CLUSTER}-control-plane"
+JUNIT_REPORT = "junit.xml"
 TOOLS = ("kubernetes-kind=0.31.0", "kubernetes-helm=4.2.0")
 # With a host name, Docker and Podman agree on the name. With a tag other than "latest", the kubelet does not pull it.
 IMAGE = "localhost/homelab-autoscaler:e2e"
@@ -157,10 +158,17 @@ def power_endpoint(engine: str, workers: list[str], address: str | None) -> Iter
             process.terminate()
 
 
+def any_scenario_ran(report: Path) -> bool:
+    """Return whether pytest's JUnit report has a test that was not skipped. `--shell` writes no report."""
+    text = report.read_text() if report.exists() else ""
+    return text.count("<testcase ") > text.count("<skipped ")
+
+
 @contextlib.contextmanager
 def record_run(engine: str, options: argparse.Namespace) -> Iterator[dict[str, str]]:
     """Yield the summary of this run. Afterwards, print it with the result and write it to result.txt."""
     started = time.monotonic() - options.setup_seconds
+    report = options.folder / JUNIT_REPORT
     summary = {
         "Result": "FAILED",
         "Node image": options.node_image or "the default of kind",
@@ -170,8 +178,9 @@ def record_run(engine: str, options: argparse.Namespace) -> Iterator[dict[str, s
         "Helm": output_of("helm", "version", "--short"),
     }
     try:
+        report.unlink(missing_ok=True)
         yield summary
-        summary["Result"] = "passed"
+        summary["Result"] = "passed" if any_scenario_ran(report) else "NOT RUN: no scenario was started"
     finally:
         summary["Total time"] = f"{time.monotonic() - started:.0f} s"
         text = "".join(f"{name}: {value}\n" for name, value in summary.items())
@@ -231,7 +240,8 @@ def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[st
                 run(os.environ.get("SHELL", "sh"))
             else:
                 summary["Scenarios"] = shlex.join(pytest_args) or "all"
-                run("make", "test-cluster", f"ARGS={shlex.join(['-m', 'cluster', *pytest_args])}")
+                arguments = ["-m", "cluster", *pytest_args, f"--junit-xml={options.folder / JUNIT_REPORT}"]
+                run("make", "test-cluster", f"ARGS={shlex.join(arguments)}")
 
 
 def parse_arguments() -> tuple[argparse.Namespace, list[str]]:

@@ -37,7 +37,8 @@ case "$call" in
   "kind get clusters") cat clusters;;
   "kind get nodes "*) echo two homelab-e2e-control-plane one;;
   "make image "*) grep '^version = ' "$OLDPWD/pyproject.toml" >>versions;;
-  "make test-cluster "*) env -0 >environment;;
+  "make test-cluster "*--collect-only*) echo '<testsuite tests="0" />' >junit.xml;;
+  "make test-cluster "*) env -0 >environment; echo '<testsuite><testcase name="drain" /></testsuite>' >junit.xml;;
 esac
 """
 
@@ -91,6 +92,15 @@ def test_cluster_is_created_and_deleted_whether_scenarios_pass_or_fail(host, fai
         assert environment.kubeconfig == str(host / "kubeconfig")
         assert f"make image IMAGE={environment.image} " in calls
         assert f"image.tar {environment.image}\nkind load" in calls
+
+
+@pytest.mark.parametrize("argument", ["--shell", "--collect-only"])
+def test_run_without_scenarios_is_not_recorded_as_passed(host, monkeypatch, argument):
+    monkeypatch.setenv("SHELL", "true")
+    (host / "junit.xml").write_text('<testsuite><testcase name="from an earlier run" /></testsuite>')
+
+    assert run(host, argument).returncode == 0
+    assert "Result: NOT RUN: no scenario was started" in (host / "result.txt").read_text().splitlines()
 
 
 def test_existing_cluster_is_not_modified(host):
