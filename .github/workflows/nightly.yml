@@ -106,14 +106,17 @@ jobs:
           path: build/fuzz
 
   faults:
-    name: Fault campaign (${{ matrix.fault }})
+    name: Fault campaign (${{ matrix.name }})
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        # One job for each fault, because GitHub stops a job after six hours.
-        fault: [KILL_BEFORE, KILL_AFTER, REPLY_LOST, CONFLICT, TOO_MANY, INTERNAL]
+        include:
+          - name: default
+            args: ""
+          - name: full matrix
+            args: --part matrix
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -121,6 +124,6 @@ jobs:
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: "3.11"
-      - run: make faults ARGS="--fault $FAULT"
+      - run: make faults ARGS="$CAMPAIGN_ARGS"
         env:
-          FAULT: ${{ matrix.fault }}
+          CAMPAIGN_ARGS: ${{ matrix.args }}

@@ -7,12 +7,10 @@ invariants, which the monitors in test/support/harness/monitors/ check.
 import itertools
 
 import pytest
+from harness.faults.campaign import run_clean, run_plans
 from harness.faults.injector import Fault, WritePoint
-from harness.faults.plans import FaultPlan, record_baseline, run_plan
-from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
+from harness.faults.plans import Plan
 from harness.scenarios.result import CANARY_PASSWORD
-from harness.scenarios.schedules import SCHEDULE_SCENARIOS
-from virtual.runner import VirtualRunner
 
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.claim.status import ClaimStatusWriter
@@ -20,6 +18,7 @@ from homelab_autoscaler.controllers.claim import active as active_claim
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.slot.operations import resume_suspended_jobs
+from homelab_autoscaler.lifecycle.jobs import unsuspend
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.startup import launch as boot_operation
@@ -36,59 +35,54 @@ TOKEN_PATH = "/spec/template/metadata/annotations/infra.homecluster.dev~1release
 UNSUSPEND_OP = {"op": "replace", "path": "/spec/suspend", "value": False}
 
 
-def find_scenario(name):
-    return next(entry for entry in (*LIFECYCLE_SCENARIOS, *SCHEDULE_SCENARIOS) if entry.name == name)
-
-
 def violated_invariants(name):
-    result = VirtualRunner().run(find_scenario(name))
-    return {line.partition(":")[0] for line in result.violations}
+    return {line.partition(":")[0] for line in run_clean(name).violations}
 
 
-def problems_with_mutation(monkeypatch, mutate, plan, name="boot"):
+def problems_with_mutation(monkeypatch, mutate, name, killed_after):
     """Assert that the fault plan passes with the real code. Return the problems that it finds after `mutate`."""
-    runner = VirtualRunner()
-    baseline = record_baseline(runner, find_scenario(name), times=1)
-    assert plan.point in baseline.common_points
-    assert run_plan(runner, find_scenario(name), baseline, plan).problems == []
+    plan, clean = Plan(name, Fault.KILL_AFTER, killed_after), run_clean(name)
+    assert plan.point in clean.points
+    assert run_plans([plan], clean)[0].problems == []
     mutate(monkeypatch)
-    return " ".join(run_plan(runner, find_scenario(name), baseline, plan).problems)
+    return run_plans([plan], clean)[0].problems
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-179", "FAULT-136")
 def test_detects_claim_completed_before_power_off(monkeypatch):
     monkeypatch.setattr(claim_cleanup, "can_finalize_claim", lambda _: True)
     assert "S3" in violated_invariants("shutdown")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-149")
 def test_detects_node_deleted_without_preconditions(monkeypatch):
     monkeypatch.setattr(NodeWriter, "delete", lambda self, node: self._client.delete(CoreNode, node.name))
     assert "S4" in violated_invariants("shutdown")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-145")
 def test_detects_job_unsuspended_without_preconditions(monkeypatch):
-    def unsuspend(self, job, token):
+    def unsuspend_blindly(self, job, token):
         add_token = {"op": "add", "path": TOKEN_PATH, "value": token}
         self._client.patch(Job, job.name, job.namespace, JsonPatch([add_token, UNSUSPEND_OP]))
         return True
 
-    monkeypatch.setattr(JobClient, "unsuspend", unsuspend)
+    monkeypatch.setattr(JobClient, "unsuspend", unsuspend_blindly)
     assert "S4" in violated_invariants("boot")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_detects_unlimited_boot_attempts(monkeypatch):
-    baseline = record_baseline(VirtualRunner(), find_scenario("startup_job_fails_three_times"), times=1)
+    clean = run_clean("startup_job_fails_three_times")
     monkeypatch.setattr(active_claim, "next_attempt", lambda *_, **__: 1)
-    mutated = VirtualRunner().run(find_scenario("startup_job_fails_three_times"))
-    assert "ledger" in " ".join(mutated.outcome.differences(baseline.outcome))
+    mutated = run_clean("startup_job_fails_three_times")
+    assert "ledger" in " ".join(mutated.outcome.differences(clean.outcome))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-129")
 def test_detects_secret_in_status_message(monkeypatch):
     fail = ClaimStatusWriter.fail
@@ -100,14 +94,14 @@ def test_detects_secret_in_status_message(monkeypatch):
     assert "S11" in violated_invariants("startup_job_fails_three_times")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-63")
 def test_detects_suspended_job_ignored_after_crash(monkeypatch):
     def mutate(patch):
         steps = tuple(step for step in slot_controller.POWER_STEPS if step is not resume_suspended_jobs)
         patch.setattr(slot_controller, "POWER_STEPS", steps)
 
-    assert problems_with_mutation(monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, JOB_CREATED))
+    assert problems_with_mutation(monkeypatch, mutate, "boot", JOB_CREATED)
 
 
 @pytest.mark.exhaustive
@@ -118,21 +112,26 @@ def test_detects_nondeterministic_job_name(monkeypatch):
     def mutate(patch):
         patch.setattr(boot_operation, "startup_job_name", lambda name, _uid: f"{name}-{next(numbers)}-startup")
 
-    assert problems_with_mutation(monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, JOB_CREATED))
+    assert problems_with_mutation(monkeypatch, mutate, "boot", JOB_CREATED)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_detects_schedule_that_never_ends_claims(monkeypatch):
     monkeypatch.setattr(SlotBackend, "remove", lambda *_: BackendResult())
     assert "H1" in violated_invariants("window_closes")
     assert "H2" in violated_invariants("schedule_deleted_during_window")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_detects_schedule_that_forgets_it_ended_claim(monkeypatch):
     def mutate(patch):
         patch.setattr(ScheduleSnapshot, "must_store_shutdown_start", False)
 
-    assert problems_with_mutation(
-        monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, CLAIM_ENDED), "window_closes_before_boot"
-    )
+    assert problems_with_mutation(monkeypatch, mutate, "window_closes_before_boot", CLAIM_ENDED)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.slow
+def test_detects_job_unsuspended_without_uncached_check(monkeypatch):
+    monkeypatch.setattr(unsuspend, "_check_preconditions", lambda *_: None)
+    assert "S18" in violated_invariants("reclaimed_before_power_off")

@@ -1,6 +1,5 @@
 """Runs a Cluster API scenario on virtual time, with a fault at one write of the operator."""
 
-import time
 from collections import Counter
 
 from harness.faults.injector import FaultInjector, NameNormalizer
@@ -67,11 +66,12 @@ class FaultyWorkloadCluster(FaultyCapiCluster, WorkloadCapiCluster):
     """The same with a workload cluster. Its writes get faults too."""
 
 
-def run_capi_scenario(scenario, fault, at, choose):
+def run_capi_scenario(scenario, fault, at, choose, shuffle):
     """Run a Cluster API scenario for `VirtualRunner.run`."""
-    started = time.process_time()
     failure = ""
     with FaultyWorkloadCluster() if scenario.variant == "workload" else FaultyCapiCluster(scenario.variant) as cluster:
+        if shuffle:
+            cluster.shuffle(shuffle)
         cluster.start_with_fault(fault, at)
         scenario.before(cluster)
         cluster.injector.armed = True
@@ -94,5 +94,4 @@ def run_capi_scenario(scenario, fault, at, choose):
         violations=violations,
         failure=failure,
         triggered=cluster.injector.triggered.is_set(),
-        seconds=time.process_time() - started,
     )

@@ -115,9 +115,11 @@ def in_reclaim(cluster):
     """Start in the middle of a reclaim."""
     running(cluster)
     cluster.request_reclaim()
+    # Enabling the schedule before the reclaim has disabled it would change nothing.
     cluster.wait(
-        "the reclaim has started", lambda: cluster.scheduled_machine("web").status.phase == "EmergencyRemove", step=0.1
+        "the schedule is disabled", lambda: not cluster.scheduled_machine("web").spec.schedule.enabled, step=0.1
     )
+    assert cluster.scheduled_machine("web").status.phase == "EmergencyRemove"
 
 
 def disabled(cluster):

@@ -86,8 +86,6 @@ def quick_settings() -> Settings:
 class HarnessCluster:
     """A control plane that all tests of a pytest worker share. Use it as a context manager."""
 
-    supports_concurrency = True
-
     def __init__(
         self,
         folder: Path,
@@ -157,7 +155,7 @@ class HarnessCluster:
         structlog.configure(**self._logging)
 
     def run(self, scenario: Scenario, fault: Fault | None = None, at: int | WritePoint = 0) -> ScenarioRun:
-        """Run a scenario with a new manager. See `ScenarioRunner`."""
+        """Run a scenario with a new manager. See `run_scenario`."""
         return runner.run_scenario(self, scenario, fault, at)
 
     def create_bmc_secret(self, namespace: str) -> None:

@@ -7,7 +7,7 @@ import contextlib
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Self
 from urllib.parse import parse_qs, urlsplit
 
@@ -47,6 +47,7 @@ from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import KubeletTimings, NodeSpec
 from virtual.operator import WATCHED_KINDS, FakeLeadership, OperatorKilled, RecordedEvent, VirtualOperator
 from virtual.scripts import PowerScript, ScriptRuntime
+from virtual.shuffled import ShuffledOperator
 from virtual.ups import FakeUps
 
 if TYPE_CHECKING:
@@ -189,6 +190,7 @@ class VirtualCluster:
         self._changed: asyncio.Event | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self.operator: VirtualOperator | None = None
+        self.create_operator: Callable[..., VirtualOperator] = VirtualOperator
         self.ups = FakeUps(self.time.now)
         self.assembly = ControllerOptions(
             namespace=NAMESPACE,
@@ -254,13 +256,19 @@ class VirtualCluster:
         clock = ServerClock(self.clock)
         client = self._client(_OPERATOR, clock)
         leadership = FakeLeadership(f"manager-{self.start_count}", self.start_count, self.time.now(), vacant_since)
-        self.operator = VirtualOperator(
+        self.operator = self.create_operator(
             self.plane.server.store, client, clock, self.settings, self.assembly, leadership, self.reported
         )
         self._changed = asyncio.Event()
         self._changed.set()
         self._operator_task = self.spawn(self._run_operator(self.operator, self._changed))
         return self.operator
+
+    def shuffle(self, seed: str) -> None:
+        """Give the operators that start from now on a random queue order and random cache delays."""
+        self.create_operator = partial(ShuffledOperator, seed)
+        # No other controller can run while a reconcile waits for one, so that wait must time out at once.
+        self.settings = self.settings.model_copy(update={"claim_record_wait": 0.0})
 
     def start_second_operator(self, namespace: str) -> VirtualOperator:
         """Start a second installation, with its own Lease, for the pools in `namespace`."""

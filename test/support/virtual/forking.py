@@ -10,41 +10,40 @@ import asyncio
 import os
 import pickle
 import threading
-import time
-from dataclasses import replace
 from typing import TYPE_CHECKING, BinaryIO
+
+from virtual.runner import VirtualRunner
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from harness.faults.injector import Fault, WritePoint
-    from harness.faults.plans import FaultPlan
+    from harness.faults.plans import Plan
     from harness.scenarios.lifecycle import Scenario
     from harness.scenarios.result import ScenarioRun
-
-    from virtual.runner import VirtualRunner
 
 
 class ForkingRunner:
     """Runs a set of plans for one scenario."""
 
-    def __init__(self, plans: Sequence[FaultPlan]) -> None:
+    def __init__(self, plans: Sequence[Plan]) -> None:
         self._plans = plans
-        self._runs: dict[FaultPlan, ScenarioRun] = {}
+        self._runs: dict[Plan, ScenarioRun] = {}
         self._to_parent: BinaryIO | None = None
 
-    def run(self, runner: VirtualRunner, scenario: Scenario) -> dict[FaultPlan, ScenarioRun]:
-        """Return the run of each plan."""
+    def run(self, scenario: Scenario) -> list[ScenarioRun]:
+        """Return the run of each plan, in the order of the plans."""
+        runner = VirtualRunner()
         try:
             run = runner.run(scenario, choose=self._fork_at)
             if self._to_parent is not None:
-                pickle.dump(replace(run, seconds=time.process_time()), self._to_parent)
+                pickle.dump(run, self._to_parent)
                 self._to_parent.close()
         finally:
             if self._to_parent is not None:
                 # If the child raised, it sent no result. The parent reruns the plan, which shows the error.
                 os._exit(0)
-        return {plan: self._runs.get(plan) or runner.run(scenario, plan.fault, plan.point) for plan in self._plans}
+        return [self._runs.get(plan) or runner.run(scenario, plan.fault, plan.point) for plan in self._plans]
 
     def _fork_at(self, point: WritePoint) -> Fault | None:
         """Fork a child for each plan at this write. Return the plan's fault in a child and None in the parent."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
@@ -40,6 +40,12 @@ _IMMEDIATE_SECONDS = 0.05
 """A requeue after this delay or less counts as immediate."""
 _MAX_IMMEDIATE_REQUEUES = 200
 """This many consecutive immediate requeues for one object indicate a hot loop."""
+
+
+@cache
+def collection_name(kind: type[KubeObject]) -> str:
+    """Return the name under which the API server stores a kind."""
+    return f"{kind.resource.group}/{kind.resource.plural}"
 
 
 class OperatorKilled(BaseException):
@@ -126,7 +132,7 @@ class FakeInformer:
 
     def changes(self, store: Store) -> Iterator[Any]:
         """Update the cache from the API server's store, and yield an event after each change."""
-        collection = store.collection(f"{self.kind.resource.group}/{self.kind.resource.plural}")
+        collection = store.collection(collection_name(self.kind))
         stored = {tuple(entry.key): entry for entry in collection.items(self.namespace)}
         for key in [key for key in self.objects if key not in stored]:
             yield DeleteEvent(self.objects.pop(key))

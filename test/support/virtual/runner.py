@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import logging
 import os
-import time
 import zlib
 from dataclasses import replace
 from datetime import timedelta
@@ -212,30 +211,37 @@ class VirtualPool(PoolClient):
 
 
 class VirtualRunner:
-    """A `ScenarioRunner` that uses virtual time."""
-
-    supports_concurrency = False
+    """Runs scenarios on virtual time."""
 
     def run(
-        self, scenario: Scenario, fault: Fault | None = None, at: int | WritePoint = 0, choose: Choice = None
+        self,
+        scenario: Scenario,
+        fault: Fault | None = None,
+        at: int | WritePoint = 0,
+        choose: Choice = None,
+        shuffle: str = "",
     ) -> ScenarioRun:
-        """Run a scenario. See `ScenarioRunner`, and `FaultInjector` for `choose`."""
-        started = time.process_time()
+        """Run a scenario with an optional fault at one write. A killed operator is restarted.
+
+        See `FaultInjector` for `choose`. With `shuffle`, that seed selects the queue order and the cache delays.
+        """
         config = structlog.get_config()
         structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
         try:
             if isinstance(scenario, CapiScenario):
-                return run_capi_scenario(scenario, fault, at, choose)
-            return self._run_slot_scenario(scenario, fault, at, choose, started)
+                return run_capi_scenario(scenario, fault, at, choose, shuffle)
+            return self._run_slot_scenario(scenario, fault, at, choose, shuffle)
         finally:
             structlog.configure(**config)
 
     def _run_slot_scenario(
-        self, scenario: Scenario, fault: Fault | None, at: int | WritePoint, choose: Choice, started: float
+        self, scenario: Scenario, fault: Fault | None, at: int | WritePoint, choose: Choice, shuffle: str
     ) -> ScenarioRun:
         failure = ""
         ended_at = None
         with FaultyCluster(fault, at, armed=scenario.before is None) as cluster:
+            if shuffle:
+                cluster.shuffle(shuffle)
             cluster.start_recording()
             pool = VirtualPool(cluster)
             secret = {"metadata": {"name": "bmc", "namespace": NAMESPACE}}
@@ -272,6 +278,7 @@ class VirtualRunner:
                 ended_at=ended_at,
                 canary=CANARY_PASSWORD,
                 converged_within=timedelta(hours=2),
+                single_threaded=True,
             )
         return ScenarioRun(
             outcome=None if failure else compute_outcome(cluster.record, cluster.names),
@@ -279,7 +286,6 @@ class VirtualRunner:
             violations=monitors.check(history),
             failure=failure,
             triggered=first_injector.triggered.is_set(),
-            seconds=time.process_time() - started,
         )
 
 

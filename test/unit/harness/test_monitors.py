@@ -10,6 +10,7 @@ from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
     NoJobsWhileReclaimed,
+    NoObsoleteJobUnsuspended,
     NoPowerOffWhileClaimed,
     OneOperationAtATime,
 )
@@ -245,6 +246,8 @@ VIOLATIONS = {
         NoJobsWhileReclaimed,
         lambda: booted().put("reclaim", "m", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").command("off", "s"),
     ),
+    "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
+    "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
     "S10 no slot": (AllowedTargets, lambda: booted().delete("slot", "m").command("off", "c-startup")),
     "S10 no Job": (AllowedTargets, lambda: booted().command("off", "nobody")),
     "S10 another slot's Job": (AllowedTargets, lambda: booted().job("s", "shutdown", slot="n").command("off", "s")),
@@ -428,6 +431,7 @@ VALID_SCENARIOS = {
     ),
     "S8": (TargetSizeMatchesClaims, lambda: booted().read_target(1)),
     "S9": (NoJobsWhileReclaimed, lambda: shut_down(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
+    "S18": (NoObsoleteJobUnsuspended, lambda: shut_down(delete_claim(booted()))),
     "S10": (AllowedTargets, lambda: shut_down(booted())),
     "L1": (BecomesIdle, booted),
     "L2": (ReadyOrEndedInTime, lambda: HistoryBuilder().claim("c", "ready", deadlineAt=timestamp_after(1)).wait(400)),
@@ -602,6 +606,6 @@ def test_every_monitor_has_violation_scenario():
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
-        for letter, count in zip("SLHRUW", (17, 5, 4, 6, 3, 3), strict=True)
+        for letter, count in zip("SLHRUW", (18, 5, 4, 6, 3, 3), strict=True)
         for number in range(1, count + 1)
     }

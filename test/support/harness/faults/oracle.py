@@ -51,6 +51,11 @@ _IGNORED_PATHS = tuple(
         r"slot .*shutdown-ledger",
     )
 )
+_ESSENTIAL = re.compile(
+    r"(?!claim |job |group |provider )\S+ \S+ "
+    r"(metadata\.name|status\.phase|status\.powerState|spec\.unschedulable|spec\.schedule\.enabled)"
+)
+"""The fields that shuffled and real-time runs must match. The monitors check the claims and Jobs."""
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)")
 _UID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}|^[0-9a-f]{12}( [0-9a-f]{12})*$")
 """Also matches the digests of a slot's power devices, which depend on its UID."""
@@ -70,16 +75,14 @@ class RunOutcome:
     counts: dict[str, tuple[int, int]]
     ledger: list[str]
 
-    def differences(
-        self, clean: RunOutcome, unstable: frozenset[str] = frozenset(), benign: Sequence[str] = ()
-    ) -> list[str]:
-        """Return one line for each difference from the clean run.
+    def essentials(self) -> RunOutcome:
+        """Return only what must be the same for every order of reconciles."""
+        return RunOutcome(
+            {path: value for path, value in self.state.items() if _ESSENTIAL.fullmatch(path)}, {}, self.ledger
+        )
 
-        Args:
-            clean: The outcome of the clean run.
-            unstable: Paths that already differ between clean runs.
-            benign: Regular expressions for other paths that may differ.
-        """
+    def differences(self, clean: RunOutcome, benign: Sequence[str] = ()) -> list[str]:
+        """Return one line for each difference from the clean run, except in paths that match a `benign` pattern."""
         actual_objects, expected_objects = _object_keys(self.state), _object_keys(clean.state)
         lines = [f"state {name} exists, but not in the clean run" for name in sorted(actual_objects - expected_objects)]
         lines += [
@@ -89,8 +92,7 @@ class RunOutcome:
         lines += [
             f"state {path}: {clean.state.get(path, '(absent)')} -> {self.state.get(path, '(absent)')}"
             for path in sorted(self.state.keys() | clean.state.keys())
-            if path not in unstable
-            and _object_key(path) in actual_objects & expected_objects
+            if _object_key(path) in actual_objects & expected_objects
             and not any(re.fullmatch(pattern, path) for pattern in benign)
             and self.state.get(path) != clean.state.get(path)
         ]
@@ -140,12 +142,6 @@ def _object_key(path: str) -> str:
 
 def _object_keys(state: Iterable[str]) -> set[str]:
     return {_object_key(path) for path in state}
-
-
-def find_volatile_paths(runs: Sequence[RunOutcome]) -> frozenset[str]:
-    """Return the paths whose values differ between clean runs and therefore cannot be compared."""
-    paths = {path for run in runs for path in run.state}
-    return frozenset(path for path in paths if len({repr(run.state.get(path, "(absent)")) for run in runs}) > 1)
 
 
 def _is_recreated_job(name: str, actual: tuple[int, int], expected: tuple[int, int]) -> bool:

@@ -25,6 +25,7 @@ from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
     NoJobsWhileReclaimed,
+    NoObsoleteJobUnsuspended,
     NoPowerOffWhileClaimed,
     OneOperationAtATime,
 )
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
 
 MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoPowerOffWhileClaimed,
+    NoObsoleteJobUnsuspended,
     OneOperationAtATime,
     CompletedWhenOff,
     WritesHavePreconditions,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -69,6 +70,7 @@ class RunHistory:
         canary: A secret that must not appear anywhere, or "".
         converged_within: The maximum time allowed from the fault to the end.
         max_lag: The longest expected delay between a write and its recording.
+        single_threaded: Nothing can change between a read of the operator and its next write.
     """
 
     entries: Sequence[RecordEntry]
@@ -83,6 +85,7 @@ class RunHistory:
     canary: str = ""
     converged_within: timedelta = timedelta(minutes=45)
     max_lag: timedelta = timedelta()
+    single_threaded: bool = False
 
 
 def _is_noop_merge_patch(write: WriteRequest, change: ObjectChange) -> bool:
@@ -203,6 +206,19 @@ def ended_by_reclaim(claim: JsonObject) -> bool:
 def reclaims(slot: str, state: ReplayState) -> list[JsonObject]:
     """Return the NodeReclaims for a slot."""
     return [body for body in state.all("reclaim") if body["spec"]["slotRef"]["name"] == slot]
+
+
+def has_pending_request(slot: str, state: ReplayState) -> bool:
+    """Return whether reclaims are enabled for the machine and its Node has an unprocessed request."""
+    body = state.objects.get(("slot", slot))
+    node = state.objects.get(("node", body["spec"]["kubernetesNodeName"])) if body else None
+    if body is None or node is None or annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED) != "true":
+        return False
+    schedules = [entry for entry in state.all("schedule") if (entry["spec"].get("slotRef") or {}).get("name") == slot]
+    last = json.loads(annotations(body).get(names.ANNOTATION_LAST_RECLAIM, "{}"))
+    request_key = (node["metadata"]["uid"], annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED_AT, ""))
+    reclaimable = any(entry["spec"].get("killIfCommands") for entry in (body, *schedules))
+    return reclaimable and request_key != (last.get("nodeUid"), last.get("requestedAt"))
 
 
 def conditions(body: JsonObject) -> dict[str, str]:

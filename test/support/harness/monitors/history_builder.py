@@ -187,5 +187,6 @@ class HistoryBuilder:
             fault_at=self.fault_at,
             ended_at=ended_at,
             canary=canary,
+            single_threaded=True,
         )
         return check(history, [monitor])

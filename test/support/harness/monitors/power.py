@@ -10,11 +10,13 @@ from harness.monitors.base import (
     Monitor,
     annotations,
     conditions,
+    has_pending_request,
     is_finished,
     is_suspended,
     job_slot,
     job_type,
     owner_uid,
+    reclaims,
     requests_machine,
     unsuspended_job,
 )
@@ -51,13 +53,33 @@ class NoPowerOffWhileClaimed(Monitor):
             yield f"{entry.sender} powered {entry.machine} off although {self._claims_by_job[entry.sender]} requests it"
 
 
+class NoObsoleteJobUnsuspended(Monitor):
+    """A power Job stays suspended if its machine is reclaimed, or if the claims no longer call for it.
+
+    With threads, such a change can arrive just after the operator's last check. S1 and R1 cover that case.
+    """
+
+    guarantee = "S18"
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        job = unsuspended_job(entry)
+        if job is None or job_type(job) == names.JOB_TYPE_RECLAIM or not state.history.single_threaded:
+            return
+        slot, name = job_slot(job), job["metadata"]["name"]
+        is_requested = any(map(requests_machine, state.claims(slot)))
+        if has_pending_request(slot, state) or reclaims(slot, state):
+            yield f"Job {name} was unsuspended although {slot} is reclaimed"
+        elif is_requested != (job_type(job) == names.JOB_TYPE_STARTUP):
+            yield f"Job {name} was unsuspended although {'a' if is_requested else 'no'} claim requests {slot}"
+
+
 class OneOperationAtATime(Monitor):
     """At most one lifecycle Job runs per slot. Each Job sends its command once, and each claim powers on once."""
 
     guarantee = "S2"
 
     def __init__(self) -> None:
-        self._sent: Counter[tuple[str, str]] = Counter()
+        self._sent: Counter[tuple[str, str, str]] = Counter()
         self._power_ons_by_claim: Counter[str] = Counter()
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
@@ -68,10 +90,11 @@ class OneOperationAtATime(Monitor):
             yield from (f"{count} lifecycle Jobs of slot {slot} run" for slot, count in running.items() if count > 1)
         if not isinstance(entry, PowerCommand) or entry.sender == MANUAL_SENDER:
             return
-        self._sent[entry.sender, entry.command] += 1
-        if self._sent[entry.sender, entry.command] > 1:
-            yield f"Job {entry.sender} sent {entry.command} to {entry.machine} more than once"
+        # A schedule can reuse the name of a deleted claim, and so of its Job.
         claim = owner_uid(state.known_jobs[entry.sender]) if entry.sender in state.known_jobs else ""
+        self._sent[entry.sender, claim, entry.command] += 1
+        if self._sent[entry.sender, claim, entry.command] > 1:
+            yield f"Job {entry.sender} sent {entry.command} to {entry.machine} more than once"
         if entry.command == "on" and claim:
             self._power_ons_by_claim[claim] += 1
             if self._power_ons_by_claim[claim] > 1:

@@ -5,13 +5,13 @@ A machine counts as reclaimed if a NodeReclaim refers to its slot or its Node ha
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import (
     Monitor,
     annotations,
+    has_pending_request,
     is_deleting,
     job_slot,
     job_type,
@@ -54,7 +54,7 @@ class NoPowerCommandAfterReclaimRequest(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         job = unsuspended_job(entry)
-        if job is not None and job_type(job) in _POWER_JOB_TYPES and _has_pending_request(job_slot(job), state):
+        if job is not None and job_type(job) in _POWER_JOB_TYPES and has_pending_request(job_slot(job), state):
             self._unsuspended_after_request.add(job["metadata"]["name"])
         if isinstance(entry, PowerCommand) and entry.sender in self._unsuspended_after_request:
             yield f"{entry.sender} sent {entry.command} to {entry.machine} after a reclaim request"
@@ -94,7 +94,7 @@ class NoClaimWhileReclaimed(Monitor):
         if not isinstance(entry, ObjectChange) or entry.kind != "claim" or not entry.created or not state.author(entry):
             return
         slot = (entry.after or {})["spec"]["slotRef"]["name"]
-        if _has_pending_request(slot, state) or any(not is_deleting(reclaim) for reclaim in reclaims(slot, state)):
+        if has_pending_request(slot, state) or any(not is_deleting(reclaim) for reclaim in reclaims(slot, state)):
             yield f"claim {entry.name} was created while slot {slot} is reclaimed"
 
 
@@ -151,19 +151,6 @@ class ReclaimRequestsProcessed(Monitor):
             remaining = [key for key in _REQUEST_ANNOTATIONS if key in annotations(node)]
             if remaining:
                 yield f"node {node['metadata']['name']} still has {remaining}"
-
-
-def _has_pending_request(slot: str, state: ReplayState) -> bool:
-    """Return whether reclaims are enabled for the machine and its Node has an unprocessed request."""
-    body = state.objects.get(("slot", slot))
-    node = state.objects.get(("node", body["spec"]["kubernetesNodeName"])) if body else None
-    if body is None or node is None or annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED) != "true":
-        return False
-    schedules = [entry for entry in state.all("schedule") if (entry["spec"].get("slotRef") or {}).get("name") == slot]
-    last = json.loads(annotations(body).get(names.ANNOTATION_LAST_RECLAIM, "{}"))
-    request_key = (node["metadata"]["uid"], annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED_AT, ""))
-    reclaimable = any(entry["spec"].get("killIfCommands") for entry in (body, *schedules))
-    return reclaimable and request_key != (last.get("nodeUid"), last.get("requestedAt"))
 
 
 def _is_in_return_grace(slot: str, now: datetime, state: ReplayState) -> bool:

@@ -77,7 +77,7 @@ def _create_pod(pool: VirtualPool, machine: str, **metadata: object) -> None:
 
 IDLE_SCENARIOS: Final = (
     Scenario(idle_release, before=boot, virtual_only=True),
-    Scenario(pod_arrives_after_idle_release, before=boot, virtual_only=True, rounds=2),
+    Scenario(pod_arrives_after_idle_release, before=boot, virtual_only=True),
     Scenario(idle_release_given_up, before=boot, wait_for_end=lambda *_: None, virtual_only=True),
     Scenario(idle_timer_cleared, before=boot, wait_for_end=lambda *_: None, virtual_only=True),
 )

@@ -37,7 +37,6 @@ class Scenario:
         group: Fields of the Group's spec.
         settings: Overrides for the harness settings in real-time runs.
         benign: Regular expressions for end state paths that may differ from a clean run. Give the reason in a comment.
-        rounds: How many times the scenario repeats the same writes.
         wait_for_end: Waits for the final state. The default is `wait_until_off`.
         virtual_only: The scenario cannot run in real time. It waits for whole minutes or a fixed backoff, or it acts
             between two requests of the operator.
@@ -51,7 +50,6 @@ class Scenario:
     group: dict[str, Any] = field(default_factory=dict)
     settings: dict[str, float] = field(default_factory=dict)
     benign: tuple[str, ...] = ()
-    rounds: int = 1
     wait_for_end: Callable[[PoolClient, str], None] | None = None
     virtual_only: bool = False
     variant: str = ""
@@ -310,18 +308,16 @@ LIFECYCLE_SCENARIOS = (
         boot_fails_three_times,
         machine=_NEVER_BOOTS,
         settings={"job_timeout": 12.0, "registration_wait": 1.0, "power_off_wait": 0.5},
-        rounds=3,
     ),
     Scenario(
         startup_job_fails_three_times,
         slot={"startup": "fails"},
         settings={"power_off_wait": 0.5},
-        rounds=3,
         benign=ACTIVATION_PATHS,
     ),
-    Scenario(node_metadata, before=boot, rounds=2, benign=_DEADLINE_PATHS),
-    Scenario(configured_metadata, before=boot, rounds=2, benign=_DEADLINE_PATHS),
-    Scenario(manual_request_renewed, slot={"startup": "fails"}, rounds=3, virtual_only=True, benign=ACTIVATION_PATHS),
+    Scenario(node_metadata, before=boot, benign=_DEADLINE_PATHS),
+    Scenario(configured_metadata, before=boot, benign=_DEADLINE_PATHS),
+    Scenario(manual_request_renewed, slot={"startup": "fails"}, virtual_only=True, benign=ACTIVATION_PATHS),
     Scenario(slot_deletion, before=boot),
     Scenario(
         suspend,

@@ -60,6 +60,8 @@ def maintenance_hands_over(pool: VirtualPool, machine: str) -> None:
 
 def _make_overdue(pool: VirtualPool, machine: str) -> None:
     pool.client.patch(Group, "pool", pool.namespace, MergePatch({"spec": {"maintenance": {"duration": "2m"}}}))
+    # The operator removes the record until it has seen that the pool has maintenance.
+    pool.until("the slot has a record", lambda: MaintenanceRecord.read(pool.slot(machine)) is not None)
     record = MaintenanceRecord(off_since=pool.now().replace(microsecond=0) - timedelta(days=15))
     annotations = {names.ANNOTATION_MAINTENANCE: record.serialize()}
     pool.client.patch(Node, machine, pool.namespace, MergePatch({"metadata": {"annotations": annotations}}))

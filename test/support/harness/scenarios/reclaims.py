@@ -86,6 +86,15 @@ def returned_by_enabling_schedule(pool: PoolClient, machine: str) -> None:
     ScheduleClient(pool).change(schedule={"enabled": True})
 
 
+def returned_at_once(pool: PoolClient, machine: str) -> None:
+    """The owner returns the machine as soon as its NodeReclaim exists."""
+    owner = MachineOwner(pool, machine)
+    owner.request_reclaim()
+    pool.until("there is a NodeReclaim", lambda: owner.reclaim is not None)
+    owner.return_machine()
+    pool.until("the reclaim has ended", lambda: owner.reclaim is None and not owner.has_pending_request)
+
+
 def returned_during_eviction(pool: PoolClient, machine: str) -> None:
     """The owner returns the machine while its pods are still terminating."""
     _during_eviction(pool, machine, MachineOwner(pool, machine).return_machine)
@@ -252,6 +261,7 @@ RECLAIM_SCENARIOS: Final = (
         wait_for_end=wait_until_active_and_ready,
         benign=_HANDOVER_PATHS,
     ),
+    Scenario(returned_at_once, before=_reclaimable(boot), virtual_only=True),
     Scenario(
         returned_during_eviction,
         before=_reclaimable(start_in_open_window),

@@ -43,7 +43,6 @@ def run_scenario(
     Raises:
         AssertionError: The scenario's setup did not finish.
     """
-    started = time.monotonic()
     settings = cluster.settings.model_copy(update=scenario.settings)
     pool = cluster.pool(settings=settings, group=scenario.group, recorded=True)
     record = cluster.recorder.open(pool.namespace)
@@ -103,7 +102,6 @@ def run_scenario(
         violations=monitors.check(history),
         failure=failure,
         triggered=injector.triggered.is_set(),
-        seconds=time.monotonic() - started,
     )
 
 

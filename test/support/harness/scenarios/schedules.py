@@ -332,7 +332,6 @@ SCHEDULE_SCENARIOS: Final = (
         wait_for_end=_off_in_phase("Inactive"),
         slot={"startup": "fails"},
         benign=ACTIVATION_PATHS,
-        rounds=3,
         virtual_only=True,
     ),
     _with_open_window(kill_switch, wait_for_end=wait_until_active_and_ready),

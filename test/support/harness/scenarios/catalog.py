@@ -1,0 +1,30 @@
+"""All scenarios of the fault campaign, by feature and by name."""
+
+from capi.scenarios import CAPI_SCENARIOS
+
+from harness.scenarios.idle import IDLE_SCENARIOS
+from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
+from harness.scenarios.maintenance import MAINTENANCE_SCENARIOS
+from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
+from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
+from harness.scenarios.reclaims import RECLAIM_SCENARIOS
+from harness.scenarios.schedules import SCHEDULE_SCENARIOS
+from harness.scenarios.takeover import TAKEOVER_SCENARIOS
+from harness.scenarios.ups import UPS_SCENARIOS
+from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
+
+FEATURES = {
+    "lifecycle": LIFECYCLE_SCENARIOS,
+    "drivers": DRIVER_SCENARIOS,
+    "sleep": SLEEP_SCENARIOS,
+    "schedules": SCHEDULE_SCENARIOS,
+    "idle": IDLE_SCENARIOS,
+    "reclaims": RECLAIM_SCENARIOS,
+    "manual power-on": MANUAL_POWER_ON_SCENARIOS,
+    "ups": UPS_SCENARIOS,
+    "maintenance": MAINTENANCE_SCENARIOS,
+    "wake on demand": WAKE_SCENARIOS,
+    "takeover": TAKEOVER_SCENARIOS,
+    "cluster api": CAPI_SCENARIOS,
+}
+SCENARIOS = {scenario.name: scenario for scenarios in FEATURES.values() for scenario in scenarios}
