@@ -5,9 +5,9 @@ PYTHON ?= $(shell python3.11 --version >/dev/null 2>&1 && echo python3.11 || ech
 VENV ?= .venv
 BIN := $(VENV)/bin
 
-# Many tests wait for subprocesses, so four workers are needed to keep two cores busy.
-WORKERS ?= 4
-SUITE = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal --suite
+# Some tests wait for subprocesses, so three workers are needed to keep two cores busy.
+WORKERS ?= 3
+SUITE := short
 
 # The demo and the tests start many Python processes. Without cached bytecode, each one compiles its imports again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -58,8 +58,6 @@ apt = flock --close $(VENV)/apt.lock $(AS_ROOT) sh -c \
 	'apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends $(1)' >/dev/null
 CONDA := flock --close $(VENV)/conda.lock micromamba create -q -y -c conda-forge -p
 
-##@ Common targets
-
 .PHONY: demo
 demo: $(PROJECT_ENV) $(if $(filter --keep,$(ARGS)),$(INSTALLED)-kubectl) ## Run the operator with simulated machines (ARGS=--keep leaves it running)
 	@$(BIN)/homelab-autoscaler demo $(ARGS)
@@ -71,14 +69,21 @@ cli: $(PROJECT_ENV) $(INSTALLED)-runtime $(INSTALLED)-kubectl ## Install the hom
 setup: $(TEST_ENV) $(addprefix $(INSTALLED)-,lint browser chart workflows) ## Install the Python packages of all targets into .venv
 
 .PHONY: test
-test: $(TEST_ENV) ## Run the short test suite; use this before each commit
-	@$(SUITE)=short $(ARGS)
+test: $(TEST_ENV) ## Run the short test suite; use this before each commit (SUITE=slow or exhaustive for the others)
+	@$(BIN)/python -m pytest -p cpu_report -n $(WORKERS) --dist worksteal --suite=$(SUITE) $(ARGS)
 
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
-	@for suite in test test-slow test-exhaustive test-partners test-cluster test-chart test-security test-web-ui \
-		test-monitoring test-scheduler test-kinds test-runtime test-newest-python test-home-assistant; \
-		do $(MAKE) --no-print-directory $$suite PARTNERS=partners SCENARIOS='cluster and not kubelet' || exit; done
+	@$(MAKE) --no-print-directory test-tools
+	@failed=0; for suite in short slow exhaustive; do $(MAKE) --no-print-directory test SUITE=$$suite || failed=1; done; \
+	$(MAKE) --no-print-directory --jobs=4 --output-sync=target --keep-going CI= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
+		test-cluster test-security test-home-assistant test-partners test-chart test-runtime test-monitoring test-web-ui \
+		test-kinds test-scheduler test-newest-python fuzz || failed=1; \
+	exit $$failed
+
+.PHONY: faults
+faults: $(TEST_ENV) ## Run the scenarios with crashes, API errors and races (ARGS=--help for the options)
+	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python -m harness.faults.campaign $(ARGS)
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
@@ -144,23 +149,19 @@ lock: $(INSTALLED)-installer ## Update requirements/*.lock from pyproject.toml (
 	lock build --group=image
 
 .PHONY: help
-help: ## Show this list
-	@awk -F ':.*## ' '/^##@ / {printf "%s%s:\n", gap, substr($$0, 5); gap = "\n"} \
-		/^[a-z0-9-]+:.*## / {printf "  %-20s%s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s%s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-##@ Suites that test-all also runs
-
-.PHONY: test-slow
-test-slow: $(TEST_ENV) ## Run the tests that are too slow for the short suite
-	@$(SUITE)=slow $(ARGS)
-
-.PHONY: test-exhaustive
-test-exhaustive: $(TEST_ENV) ## Run the slowest tests and the remaining cases of the large test matrices
-	@$(SUITE)=exhaustive $(ARGS)
+# Suites that test-all and CI run. docs/contributing/testing.md describes them.
 
 SCENARIOS ?= cluster and not kubelet and not exhaustive
+# Installing first lets a parallel make start the suites in the given order.
+.PHONY: test-tools
+test-tools: servers real-server chosen-server helm chromium $(INSTALLED)-chart
+
+# Run the end-to-end tests on the sandbox or your own cluster (see docs/contributing/e2e.md).
 .PHONY: test-cluster
-test-cluster: $(TEST_ENV) ## Run the end-to-end tests on the sandbox or your own cluster (see docs/contributing/e2e.md)
+test-cluster: $(TEST_ENV)
 	@$(BIN)/python -m pytest -v --tb=short -m '$(SCENARIOS)' -p no:randomly test/e2e/cluster $(ARGS)
 
 # Network tools and real servers for the power driver tests.
@@ -172,8 +173,9 @@ servers: $(TEST_ENV)
 	@dpkg -s $(SERVERS) >/dev/null 2>&1 || $(call apt,$(SERVERS))
 
 PARTNERS ?= partners and not exhaustive
+# Test the power drivers, the UPS and the Home Assistant bridge against real servers (needs root and micromamba).
 .PHONY: test-partners
-test-partners: servers ## Test the power drivers, the UPS and the Home Assistant bridge against real servers (needs root and micromamba)
+test-partners: servers
 	@command -v talosctl >/dev/null || test -x $(TALOS)/bin/talosctl || \
 		$(CONDA) $(TALOS) --no-deps talosctl=1.12.6
 	@$(AS_ROOT) env PATH="$$PATH:$(TALOS)/bin:/usr/sbin:/sbin" $(BIN)/python -m pytest -m '$(PARTNERS)' test/integration/power \
@@ -192,32 +194,37 @@ real-server: $(TEST_ENV)
 helm: $(INSTALLED)-installer
 	@test -x $(HELM)/bin/helm || $(CONDA) $(HELM) --no-deps kubernetes-helm=4.2.0
 
+# Test the Helm charts on the sandbox and a real API server (needs micromamba).
 .PHONY: test-chart
-test-chart: real-server helm $(INSTALLED)-chart ## Test the Helm charts on the sandbox and a real API server (needs micromamba)
+test-chart: real-server helm $(INSTALLED)-chart
 	@command -v lua5.1 >/dev/null || $(call apt,lua5.1)
-	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart -k 'not test_a_release_adopts and not test_health_checks'
+	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart -k 'not test_a_release$(if $(CI),,_adopts) and not test_health_checks'
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks' \
 		$(if $(CI),-m 'chart and not exhaustive')
 
+# Test what each actor of the threat model can do, on a real API server (needs root and micromamba).
 .PHONY: test-security
-test-security: real-server servers chromium ## Test what each actor of the threat model can do, on a real API server (needs root and micromamba)
+test-security: real-server servers chromium
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security \
 		$(if $(CI),--suite=short) $(ARGS)
 
+# Compare the fit check with a real kube-scheduler (FIT_CASES=3000 for more; needs micromamba).
 .PHONY: test-scheduler
-test-scheduler: real-server ## Compare the fit check with a real kube-scheduler (FIT_CASES=3000 for more; needs micromamba)
+test-scheduler: real-server
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m scheduler test/scheduler $(ARGS)
 
 .PHONY: chromium
 chromium: $(TEST_ENV) $(INSTALLED)-browser
 	@command -v chromium >/dev/null || $(call apt,chromium fonts-inter)
 
+# Test the web UI (installs Chromium; SCREENSHOTS=docs/images updates the screenshots).
 .PHONY: test-web-ui
-test-web-ui: chromium ## Test the web UI (installs Chromium; SCREENSHOTS=docs/images updates the screenshots)
+test-web-ui: chromium
 	@$(BIN)/python -m pytest -m browser test/web
 
+# Test the metrics, dashboard and alerts (installs Prometheus and Alertmanager).
 .PHONY: test-monitoring
-test-monitoring: $(TEST_ENV) ## Test the metrics, dashboard and alerts (installs Prometheus and Alertmanager)
+test-monitoring: $(TEST_ENV)
 	@{ command -v prometheus && command -v promtool; } >/dev/null || $(call apt,prometheus)
 	@command -v prometheus-alertmanager >/dev/null || $(call apt,prometheus-alertmanager)
 	@$(BIN)/python -m pytest -m monitoring test/monitoring
@@ -233,8 +240,9 @@ chosen-server: $(TEST_ENV)
 	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(CHOSEN)/bin/kube-apiserver || \
 		$(CONDA) $(CHOSEN) --no-deps kubernetes-server=$(KUBERNETES) etcd=3.4.16
 
+# Install the CRDs on the oldest supported kube-apiserver (needs micromamba).
 .PHONY: test-kinds
-test-kinds: chosen-server ## Install the CRDs on the oldest supported kube-apiserver (needs micromamba)
+test-kinds: chosen-server
 	@$(ON_CHOSEN) test/integration/api/test_upstream_homelab.py test/integration/api/test_upstream_five_spot.py \
 		test/integration/api/test_crd_round_trip.py test/integration/kubernetes/test_fixtures.py \
 		test/faults/schedules/test_schedule_provider_on_any_control_plane.py
@@ -243,8 +251,9 @@ IMAGE_ARCHIVE := dist/image.tar
 IMAGE_TESTS = $(AS_ROOT) env PATH="$$PATH:/usr/sbin:/sbin" IMAGE_ARCHIVE=$(IMAGE_ARCHIVE) IMAGE_FLAGS="$(IMAGE_FLAGS)" \
 	$(BIN)/python -m pytest -m image test/image
 
+# Test the operator with only the libraries that are in the image (needs root).
 .PHONY: test-runtime
-test-runtime: servers ## Test the operator with only the libraries that are in the image (needs root)
+test-runtime: servers
 	@$(IMAGE_TESTS) -k environment
 
 # The newest Python for which every locked package has a wheel.
@@ -257,8 +266,9 @@ $(NEWEST)/.installed: $(TEST_LOCKS:%=requirements/%.lock) $(PROJECT_ENV)
 	@$(INSTALL_PROJECT) --python $(NEWEST)/bin/python
 	@touch $@
 
+# Run the unit tests on the newest supported Python (needs micromamba).
 .PHONY: test-newest-python
-test-newest-python: $(NEWEST)/.installed ## Run the unit tests on the newest supported Python (needs micromamba)
+test-newest-python: $(NEWEST)/.installed
 	@$(NEWEST)/bin/python -m pytest --suite=short test/unit
 
 # Home Assistant needs a newer Python and pins its own libraries, so it has a separate environment and no lock file.
@@ -274,44 +284,41 @@ $(HOME_ASSISTANT)/.installed: | $(INSTALLED)-installer
 		--constraints $(HOME_ASSISTANT)/lib/python$(NEWEST_PYTHON)/site-packages/homeassistant/package_constraints.txt
 	@touch $@
 
+# Test the bridge and the power driver against a real Home Assistant (needs micromamba).
 .PHONY: test-home-assistant
-test-home-assistant: $(TEST_ENV) $(HOME_ASSISTANT)/.installed ## Test the bridge and the power driver against a real Home Assistant (needs micromamba)
+test-home-assistant: $(TEST_ENV) $(HOME_ASSISTANT)/.installed
 	@dpkg -s mosquitto >/dev/null 2>&1 || $(call apt,mosquitto)
 	@HOME_ASSISTANT_PYTHON=$(HOME_ASSISTANT)/bin/python $(BIN)/python -m pytest -m home_assistant \
 		test/integration/home_assistant test/integration/power $(ARGS)
 
-##@ Other checks
+# Other checks.
 
 VALE := $(abspath $(VENV))/vale
 TEXT ?= $(shell git ls-files '*.md' '*.py' '*.yaml' '*.yml' '*.tpl' '*.txt' '*.html' '*.js' ':!.vale' ':!test' ':!*_pb2*')
 
+# Check the wording of docs and messages with Vale (TEXT=README.md; needs micromamba).
 .PHONY: lint-text
-lint-text: $(INSTALLED)-installer ## Check the wording of docs and messages with Vale (TEXT=README.md; needs micromamba)
+lint-text: $(INSTALLED)-installer
 	@command -v vale >/dev/null || test -x $(VALE)/bin/vale || $(CONDA) $(VALE) vale=3.13.1
 	@PATH="$(VALE)/bin:$$PATH" vale --no-global --output=line $(TEXT)
 
 ACTIONLINT := $(abspath $(VENV))/actionlint
 
+# Check the GitHub workflows with actionlint and zizmor (needs micromamba).
 .PHONY: lint-workflows
-lint-workflows: $(INSTALLED)-workflows ## Check the GitHub workflows with actionlint and zizmor (needs micromamba)
+lint-workflows: $(INSTALLED)-workflows
 	@test -x $(ACTIONLINT)/bin/actionlint || $(CONDA) $(ACTIONLINT) actionlint=1.7.12
 	@$(ACTIONLINT)/bin/actionlint
 	@$(BIN)/zizmor --offline --quiet --strict-collection --persona=pedantic .github
 
+# Run the control plane tests on a real API server (KUBERNETES=1.33.4; needs micromamba).
 .PHONY: test-kubernetes
-test-kubernetes: chosen-server ## Run the control plane tests on a real API server (KUBERNETES=1.33.4; needs micromamba)
+test-kubernetes: chosen-server
 	@$(ON_CHOSEN) -n 2 --dist worksteal -k any_control_plane
 
 .PHONY: fuzz
 fuzz: $(TEST_ENV) $(INSTALLED)-fuzz ## Fuzz the parsers briefly (ARGS="--seconds=60 duration" for longer; needs Linux on x86-64)
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python test/fuzz/run.py $(ARGS)
-
-.PHONY: faults
-faults: $(TEST_ENV) ## Inject each fault at each write of each scenario (ARGS="--fault KILL_AFTER")
-	@export PYTHONPATH=test/support; failed=0; \
-	nice $(BIN)/python -m harness.faults.campaign --virtual $(ARGS) || failed=1; \
-	nice $(BIN)/python -m harness.faults.campaign $(ARGS) || failed=1; \
-	exit $$failed
 
 BENCH ?= cli kopf reclaim fleet wake pods week home
 
@@ -322,32 +329,37 @@ bench: $(TEST_ENV) $(if $(filter kopf wake pods,$(BENCH)),real-server) ## Measur
 			$(BIN)/python test/bench/bench_$$name.py $(ARGS) || failed=1; \
 	done; exit $$failed
 
+# Run an external API server test suite against the sandbox (CONFORMANCE=directory).
 .PHONY: conformance
-conformance: $(TEST_ENV) ## Run an external API server test suite against the sandbox (CONFORMANCE=directory)
+conformance: $(TEST_ENV)
 	@$(BIN)/python hack/run_conformance.py $(CONFORMANCE)
 
-##@ Image and release
+# The image and the release. docs/contributing/releasing.md describes these targets.
 
+# Build the image and write it to dist/image.tar, for a cluster without a registry.
 .PHONY: image-archive
-image-archive: ## Build the image and write it to dist/image.tar, for a cluster without a registry
+image-archive:
 	@$(PYTHON) hack/image/build.py $(IMAGE) $(IMAGE_FLAGS) --archive=$(IMAGE_ARCHIVE)
 
 .PHONY: buildah
 buildah: $(TEST_ENV)
 	@command -v buildah >/dev/null || $(call apt,buildah runc)
 
+# Build BASE=localhost/homelab-autoscaler-base from Debian packages (needs root).
 .PHONY: image-base
-image-base: buildah ## Build BASE=localhost/homelab-autoscaler-base from Debian packages (needs root)
+image-base: buildah
 	@command -v mmdebstrap >/dev/null || $(call apt,mmdebstrap)
 	@$(AS_ROOT) hack/image/debian_base.sh localhost/homelab-autoscaler-base
 
+# Build the image, check its contents and run it in containerd (needs root).
 .PHONY: image-test
-image-test: image-archive servers ## Build the image, check its contents and run it in containerd (needs root)
+image-test: image-archive servers
 	@command -v ctr >/dev/null || $(call apt,containerd)
 	@$(IMAGE_TESTS) -k container
 
+# Check that two builds with Buildah give the same image (needs root).
 .PHONY: image-twice
-image-twice: buildah ## Check that two builds with Buildah give the same image (needs root)
+image-twice: buildah
 	@$(IMAGE_TESTS) -k test_rebuild
 
 GRYPE := $(abspath $(VENV))/grype
@@ -358,14 +370,16 @@ grype: $(INSTALLED)-installer
 	@test -x $(GRYPE)/bin/grype || $(CONDA) $(GRYPE) --no-deps grype=0.110.0
 
 # Grype recognises a lock file only by a name such as NAME-requirements.txt.
+# Check requirements/*.lock for known vulnerabilities (needs micromamba).
 .PHONY: scan-dependencies
-scan-dependencies: grype ## Check requirements/*.lock for known vulnerabilities (needs micromamba)
+scan-dependencies: grype
 	@rm -rf build/locks && mkdir -p build/locks
 	@for lock in requirements/*.lock; do cp $$lock build/locks/$$(basename $$lock .lock)-requirements.txt; done
 	@$(SCAN) dir:build/locks
 
+# Check dist/image.tar from image-archive for known vulnerabilities (needs micromamba).
 .PHONY: scan-image
-scan-image: grype ## Check dist/image.tar from image-archive for known vulnerabilities (needs micromamba)
+scan-image: grype
 	@$(SCAN) docker-archive:$(IMAGE_ARCHIVE)
 
 COSIGN := $(abspath $(VENV))/cosign
@@ -378,16 +392,19 @@ publish-tools: helm
 test-publish-tools: $(TEST_ENV) publish-tools
 	@command -v docker-registry >/dev/null || $(call apt,docker-registry)
 
+# Publish to a local registry and verify the signatures (needs micromamba).
 .PHONY: test-publish
-test-publish: test-publish-tools ## Publish to a local registry and verify the signatures (needs micromamba)
+test-publish: test-publish-tools
 	@PATH="$(HELM)/bin:$(COSIGN)/bin:$$PATH" $(BIN)/python -m pytest -m image test/publish
 
+# Write all manifests to dist/install.yaml (IMAGE=name:tag).
 .PHONY: installer
-installer: $(PROJECT_ENV) $(INSTALLED)-kubectl ## Write all manifests to dist/install.yaml (IMAGE=name:tag)
+installer: $(PROJECT_ENV) $(INSTALLED)-kubectl
 	@$(BIN)/python hack/release.py $(IMAGE) dist
 
+# Write the release files to dist/ without publishing them (see docs/contributing/releasing.md).
 .PHONY: release
-release: $(PROJECT_ENV) $(INSTALLED)-kubectl image-archive ## Write the release files to dist/ without publishing them (see docs/contributing/releasing.md)
+release: $(PROJECT_ENV) $(INSTALLED)-kubectl image-archive
 	@for project in . sandbox simulation; do \
 		(cd $$project && $(abspath $(BIN))/python -m hatchling build --target wheel --directory $(CURDIR)/dist) || exit; done
 	@$(BIN)/python hack/release.py $(IMAGE) dist --archive=$(IMAGE_ARCHIVE)

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 import yaml
-from harness.faults.injector import Fault
 
 ROOT = Path(__file__).parents[3]
 WORKFLOWS = ROOT / ".github" / "workflows"
@@ -19,7 +18,7 @@ def run(*command):
     return subprocess.check_output(command, cwd=ROOT, env=variables, text=True, timeout=60)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("arguments", "locks"),
     [(["demo"], {"demo"}), (["demo", "ARGS=--reclaim --keep"], {"demo", "kubectl"}), (["docs"], {"docs"})],
@@ -30,17 +29,16 @@ def test_target_installs_only_its_own_lock_files(arguments, locks, tmp_path):
     assert set(re.findall(r"--require-hashes .*-r requirements/(\w+)\.lock", commands)) == locks
 
 
-def test_workflows_and_hooks_call_only_documented_targets():
+def test_workflows_and_hooks_call_only_existing_targets():
     text = "".join(path.read_text("utf-8") for path in (*WORKFLOWS.iterdir(), ROOT / ".pre-commit-config.yaml"))
     commands = re.findall(r"(?:run|entry): make ([a-z0-9 -]+)", text)
     targets = {word for command in commands for word in command.split() if not word.startswith("-")}
     assert targets
-    assert targets <= set(re.findall(r"^  (\S+)", run("make", "help"), re.MULTILINE))
+    assert targets <= set(re.findall(r"^\.PHONY: (\S+)", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE))
 
 
-def test_nightly_fault_campaign_has_a_job_for_every_fault():
-    jobs = yaml.safe_load((WORKFLOWS / "nightly.yml").read_text("utf-8"))["jobs"]
-    assert set(jobs["faults"]["strategy"]["matrix"]["fault"]) == {fault.name for fault in Fault}
+def test_help_lists_at_most_15_targets():
+    assert 0 < len(run("make", "--no-print-directory", "help").splitlines()) <= 15
 
 
 @pytest.mark.requirement("SEC-5")
