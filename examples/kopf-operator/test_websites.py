@@ -38,6 +38,7 @@ def websites_path(cluster: ControlPlane, namespace: str) -> Iterator[str]:
     operator.wait(30)
 
 
+@pytest.mark.slow
 def test_website_status_reports_available_pods(cluster: ControlPlane, websites_path: str) -> None:
     spec = {"image": "nginx", "replicas": 2}
     cluster.client.create(websites_path, {**WEBSITE_TYPE, "metadata": {"name": "shop"}, "spec": spec})
@@ -48,6 +49,7 @@ def test_website_status_reports_available_pods(cluster: ControlPlane, websites_p
     )
 
 
+@pytest.mark.slow
 def test_lost_create_response_results_in_exactly_one_deployment(
     cluster: ControlPlane, websites_path: str, faults: FaultInjection, write_log: WriteLogView
 ) -> None:

@@ -66,6 +66,7 @@ def database(cluster: ControlPlane, namespace: str) -> Database:
     return Database(cluster, namespace)
 
 
+@pytest.mark.slow
 def test_old_secret_is_deleted_after_deployment_uses_new_one(database: Database, write_log: WriteLogView) -> None:
     result = database.rotate()
 

@@ -23,7 +23,7 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.backend.capi.discovery import model_for
 from homelab_simulation.clusterapi import ClusterApi
 
-pytestmark = [pytest.mark.chart, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.chart, pytest.mark.timeout(500), pytest.mark.exhaustive]
 
 STOP, DELETE_POLICY, INSTALL, _ = code_blocks("guides/migrate-from-5-spot.md", "sh", nested=True)
 KINDS = ClusterApi("v1beta2").kinds
@@ -146,7 +146,7 @@ def migration_findings(world):
 
 
 @pytest.mark.requirement("SCHEDULE-84", "SCHEDULE-85")
-@pytest.mark.parametrize("stored_version", ["v1beta1", pytest.param("v1alpha1", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("stored_version", ["v1beta1", "v1alpha1"])
 def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
     with HelmCluster(tmp_path) as world:
         install_five_spot(world, stored_version)

@@ -20,7 +20,7 @@ from homelab_autoscaler.cli.commands import doctor, status
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = [pytest.mark.chart, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.chart, pytest.mark.timeout(500), pytest.mark.exhaustive]
 
 STOP, SAVE, INSTALL, MOVE, _, DELETE_OLD, *ROLL_BACK = code_blocks("guides/migrate-from-homelab-autoscaler.md", "sh")
 PREVIOUS_MANAGER = "homelab-autoscaler-controller-manager"
@@ -178,7 +178,6 @@ def test_a_release_adopts_running_machines_in_both_layouts(world, tmp_path):
     assert "403)" not in world.log()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("with_helm", [True, False], ids=["helm", "kubectl"])
 def test_a_release_adopts_the_crds_and_can_be_rolled_back(world, tmp_path, with_helm):
     migration = Migration(world, tmp_path, with_helm=with_helm)

@@ -12,10 +12,8 @@ import time
 from pathlib import Path
 
 import pytest
-import yaml
 
 from homelab_autoscaler.cli.yaml_files import as_yaml
-from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
 
@@ -75,15 +73,6 @@ class LocalCluster:
 
     def start_manager(self, *more):
         return self.children.start("manager", self.manager_arguments(*more), restart_on_exit=True)
-
-    def kill_manager(self):
-        self.children.named("manager").process.kill()
-        self.children.named("manager").process.wait()
-        # The Lease is long so that load does not cost the leadership. Shorten it for the killed process.
-        self.kubectl(
-            "patch", "lease", LEADER_LEASE, "-n", "default", "--type=merge", '-p={"spec":{"leaseDurationSeconds":1}}'
-        )
-        self.children.check()
 
     def run(self, *command, check=True, stdin=None):
         environment = {**os.environ, "KUBECONFIG": self.place.get("kubeconfig", ""), "HOME": str(self.directory)}
@@ -184,13 +173,6 @@ def bare_sandbox(tmp_path, request):
         cluster = LocalCluster(tmp_path, children)
         cluster.start_control_plane(machines=1, flags=getattr(request, "param", ()))
         yield cluster
-
-
-@pytest.fixture(scope="session")
-def samples():
-    """The objects of config/samples."""
-    folder = Path(__file__).parents[2] / "config" / "samples"
-    return {path.stem: list(yaml.safe_load_all(path.read_text())) for path in folder.glob("*.yaml")}
 
 
 @pytest.fixture(scope="session")

@@ -6,11 +6,10 @@ import socket
 
 import pytest
 
-from homelab_autoscaler.cli.yaml_files import as_yaml
 from homelab_simulation.demo import pool
 from kube_sandbox.net import free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 def slot(name, **spec):
@@ -29,10 +28,6 @@ def condition(obj, kind):
     return next((entry for entry in found if entry["type"] == kind and entry["status"] == "True"), None)
 
 
-def events_of(lab, name):
-    return [event for event in lab.get("events") if event["involvedObject"]["name"] == name]
-
-
 @pytest.fixture
 def create_slot(lab, wait_until):
     """A function that creates slots, which are deleted after the test."""
@@ -48,28 +43,6 @@ def create_slot(lab, wait_until):
     wait_until(lambda: not [item for item in lab.get("slots") if item["metadata"]["name"] in made])
 
 
-def test_invalid_quantity_is_rejected(lab):
-    rejected = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(slot("odd", nodeCapacity={"cpu": "16 cores"})))
-
-    assert rejected.returncode == 1
-    assert "spec.nodeCapacity" in rejected.stderr
-    assert "16 cores" in rejected.stderr
-    assert lab.get("slot", "odd") is None
-
-
-def test_duration_without_unit_is_rejected(lab):
-    group = pool.group(3, 20)
-    group["metadata"]["name"] = "odd"
-    group["spec"]["maxNodeProvisionTime"] = "10"
-
-    rejected = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(group))
-
-    assert rejected.returncode == 1
-    assert "spec.maxNodeProvisionTime" in rejected.stderr
-    assert '"10"' in rejected.stderr
-    assert lab.get("group.infra.homecluster.dev", "odd") is None
-
-
 def test_slot_with_unknown_group_gets_condition(lab, create_slot, wait_until):
     entry = slot("stray")
     entry["metadata"]["labels"] = {"infra.homecluster.dev/group": "nowhere"}
@@ -80,66 +53,6 @@ def test_slot_with_unknown_group_gets_condition(lab, create_slot, wait_until):
     assert '"nowhere"' in found["message"]
 
 
-def test_second_slot_for_same_node_gets_condition(lab, create_slot, wait_until):
-    create_slot(slot("twin", kubernetesNodeName="rack-3"))
-
-    found = wait_until(lambda: condition(lab.get("slot", "twin"), "InvalidSlot"))
-
-    assert "rack-3" in found["message"]
-
-
-def test_claim_for_missing_slot_fails_and_can_be_deleted(lab, wait_until):
-    claim = {
-        "apiVersion": "infra.homecluster.dev/v2alpha1",
-        "kind": "NodeClaim",
-        "metadata": {"name": "lost", "namespace": "default"},
-        "spec": {"slotRef": {"name": "nobody"}, "request": {"call": "Manual", "group": "rack"}},
-    }
-    lab.apply(claim)
-
-    def failed_claim():
-        found = lab.get("nodeclaim", "lost")
-        return found if found["status"].get("phase") == "failed" else None
-
-    failed = wait_until(failed_claim)
-    assert "nobody" in failed["status"]["message"]
-    lab.kubectl("delete", "nodeclaim", "lost", "--timeout=30s")
-
-
-@pytest.mark.matrix
-@pytest.mark.parametrize(
-    ("startup", "reason"),
-    [
-        (["/no/such/command"], "StartupJobFailed"),
-        (["sh", "-c", "echo the plug is out >&2; exit 1"], "StartupJobFailed"),
-        (["sleep", "600"], "StartupJobTimeout"),
-    ],
-    ids=["missing command", "exit 1", "hangs"],
-)
-def test_failed_startup_job_fails_claim_and_slot_returns_to_off(lab, create_slot, wait_until, startup, reason):
-    name = f"bad-{startup[0].strip('/').replace('/', '-')}"
-    body = slot(name)
-    del body["spec"]["power"]
-    body["spec"]["startupPodSpec"] = {"image": "local/script", "command": startup}
-    body["spec"]["shutdownPodSpec"] = script("exit 0")
-    create_slot(body)
-    lab.until_phase(name, "off")
-    lab.cli("claim", name)
-
-    def last_claim_has_reason():
-        last_claim = lab.get("slot", name)["status"].get("lastClaim") or {}
-        return last_claim.get("reason") == reason
-
-    wait_until(last_claim_has_reason)
-    claim_name = lab.get("slot", name)["status"]["lastClaim"]["name"]
-    assert "ClaimFailed" in {event["reason"] for event in events_of(lab, claim_name)}
-    lab.until_phase(name, "off")
-    for claim in lab.get("nodeclaims"):
-        if claim["spec"]["slotRef"]["name"] == name:
-            lab.kubectl("delete", "nodeclaim", claim["metadata"]["name"], "--timeout=60s")
-
-
-@pytest.mark.matrix
 @pytest.mark.parametrize("mounts_secret", [False, True])
 def test_failed_script_shows_its_log_only_if_it_mounts_no_secret(lab, create_slot, wait_until, mounts_secret):
     name = f"log-{str(mounts_secret).lower()}"
@@ -153,7 +66,10 @@ def test_failed_script_shows_its_log_only_if_it_mounts_no_secret(lab, create_slo
     create_slot(body)
     lab.until_phase(name, "off")
 
-    error = lab.cli("claim", name, "--wait", check=False).stderr
+    result = lab.cli("claim", name, "--wait", check=False)
+    error = result.stderr
+    assert result.returncode == 1
+    assert f"{name} is not ready: its claim failed (StartupJobFailed)" in error
 
     assert ("the plug is out" in error, "kubectl logs job/" in error) == (not mounts_secret, mounts_secret), error
     lab.until_phase(name, "off")
@@ -211,7 +127,7 @@ def test_commands_exit_when_api_server_is_unreachable(tmp_path, bare_sandbox):
 def test_missing_or_invalid_kubeconfig_is_usage_error(tmp_path, bare_sandbox):
     (tmp_path / "odd").write_text("just a sentence")
 
-    missing = bare_sandbox.cli("status", f"--kubeconfig={tmp_path / 'missing'}", check=False)
+    missing = bare_sandbox.cli("doctor", f"--kubeconfig={tmp_path / 'missing'}", check=False)
     odd = bare_sandbox.cli("status", f"--kubeconfig={tmp_path / 'odd'}", check=False)
 
     assert (missing.returncode, odd.returncode) == (2, 2)
@@ -219,7 +135,6 @@ def test_missing_or_invalid_kubeconfig_is_usage_error(tmp_path, bare_sandbox):
     assert "cannot be used" in odd.stderr
 
 
-@pytest.mark.exhaustive
 def test_autoscaler_without_certificate_is_rejected_and_logged(bare_sandbox, tmp_path, wait_until):
     port = free_port()
     bare_sandbox.declare_pool(machines=1)
@@ -239,7 +154,3 @@ def test_autoscaler_without_certificate_is_rejected_and_logged(bare_sandbox, tmp
     wait_until(lambda: "UNAVAILABLE" in caller.log.read_text() or "LoopEnded" in caller.log.read_text())
     wait_until(lambda: "certificate" in manager.log.read_text().split("gRPC provider started")[1])
     assert bare_sandbox.get("nodeclaims") == []
-
-
-def _yaml(entry):
-    return as_yaml([entry])

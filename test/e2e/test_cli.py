@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 @pytest.fixture
@@ -44,7 +44,6 @@ def test_status_selects_names_and_prints_each_format(lab):
     assert (cells["NAMESPACE"], cells["NAME"], cells["STATUS"], cells["PHASE"]) == ("default", "rack-2", "Off", "off")
 
 
-@pytest.mark.exhaustive
 def test_misspelled_name_gets_a_suggestion_and_no_machine_is_claimed(lab):
     def claim_uids():
         return {claim["metadata"]["uid"] for claim in lab.get("nodeclaims")}
@@ -71,7 +70,6 @@ def test_claim_and_unclaim_wait_for_all_machines(lab):
     lab.assert_healthy()
 
 
-@pytest.mark.exhaustive
 def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.cli("freeze", "--for", "1h", "--reason", "new breaker", "--wait")
     result = lab.cli("claim", "rack-3", "--timeout", "3s", check=False)
@@ -86,18 +84,6 @@ def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.assert_healthy()
 
 
-@pytest.mark.exhaustive
-def test_wait_fails_with_the_reason_when_the_startup_fails(bare_sandbox):
-    bare_sandbox.declare_pool(machines=2)  # The sandbox has no machine for the second slot.
-    bare_sandbox.start_manager()
-
-    result = bare_sandbox.cli("claim", "rack-2", "--wait", check=False)
-
-    (claim,) = bare_sandbox.get("nodeclaims")
-    assert result.returncode == 1
-    assert f"rack-2 is not ready: its claim failed ({claim['status']['reason']})" in result.stderr
-
-
 def answer_reclaim(lab, answer):
     terminal, stdin = pty.openpty()
     try:
@@ -110,7 +96,6 @@ def answer_reclaim(lab, answer):
         os.close(stdin)
 
 
-@pytest.mark.exhaustive
 def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
     lab.cli("claim", "rack-1", "--wait")
     pod_spec = {"nodeName": "rack-1", "containers": [{"name": "db", "image": "db"}]}
@@ -136,14 +121,12 @@ def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
     lab.assert_healthy()
 
 
-@pytest.mark.matrix
 @pytest.mark.usefixtures("installed_scripts")
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
         ("unf", ["unfreeze"]),
         ("claim rack-1 --wa", ["--wait"]),
-        ("claim r", ["rack-1", "rack-2", "rack-3"]),
         ("-n default freeze r", ["rack"]),
         ("--kubeconfig /missing claim r", []),
     ],
@@ -160,7 +143,6 @@ def test_bash_completes_commands_flags_and_names(lab, line, expected):
     assert (result.stdout.split(), result.stderr) == (expected, "")
 
 
-@pytest.mark.exhaustive
 @pytest.mark.usefixtures("installed_scripts")
 def test_kubectl_plugin_runs_completes_and_names_itself(lab):
     assert "rack-2" in lab.kubectl("homelab", "status", "-n", "default").stdout

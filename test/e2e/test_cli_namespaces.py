@@ -11,7 +11,7 @@ import yaml
 from homelab_api import names
 from homelab_simulation.demo import pool
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 CONFIG = Path(__file__).parents[2] / "config"
 
@@ -46,7 +46,6 @@ def test_without_pools_the_operators_namespace_flag_is_used(cluster):
     assert "No machines found in namespace attic" in cluster.cli("status").stdout
 
 
-@pytest.mark.exhaustive
 def test_names_are_found_in_any_namespace_and_ambiguous_ones_change_nothing(cluster):
     add_pool(cluster, "attic", 1, 2)
     assert listed(cluster) == ["attic/rack-1", "attic/rack-2"]

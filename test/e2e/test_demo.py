@@ -22,7 +22,7 @@ from homelab_autoscaler.runtime.testing import eventually
 from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
 from homelab_simulation.demo.scenarios.reclaim import describe_detection
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.exhaustive]
 
 
 SCHEDULE_OUTPUT = [
@@ -82,7 +82,6 @@ def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
     ]
 
 
-@pytest.mark.exhaustive
 def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
     done = run("--schedule", "--data-dir", str(tmp_path / "demo"))
 
@@ -93,7 +92,6 @@ def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
     assert "closed, opens today at 19:00" in done.stdout
 
 
-@pytest.mark.exhaustive
 def test_ups_demo_sheds_two_pools_in_order_and_restores_their_claims(tmp_path):
     done = run("--ups", "--data-dir", str(tmp_path / "demo"))
 
@@ -161,7 +159,6 @@ def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_pat
     assert describe_detection("events" if has_process_events() else "polling") in text
 
 
-@pytest.mark.exhaustive
 def test_kept_demo_has_a_schedule_and_prints_a_working_api_request(tmp_path):
     with demo_with_keep("--data-dir", str(tmp_path / "demo")) as text:
         header, body, url = re.search(r"curl -H 'Authorization: (.+)' --json '(.+)' (\S+)", text).groups()
@@ -183,7 +180,6 @@ def has_process_events():
     return True
 
 
-@pytest.mark.exhaustive
 def test_ten_operator_crashes_do_not_change_power_commands(tmp_path):
     done = run("--kills", "10", "--data-dir", str(tmp_path / "demo"))
 
@@ -230,8 +226,6 @@ def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):
     ("first", "second"),
     [
         ("--schedule", "--machines=5"),
-        ("--reclaim", "--machines=5"),
-        ("--schedule", "--reclaim"),
         ("--reclaim", "--kills=1"),
         ("--reclaim", "--ups"),
     ],

@@ -12,7 +12,7 @@ from doc_snippets import documented_commands
 
 from homelab_simulation.demo import pool
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 def test_doctor_reports_missing_webhook_and_exits_1(lab):
@@ -36,31 +36,6 @@ def test_doctor_passes_no_machine_check_in_a_namespace_without_machines(lab):
     assert passed <= {"CRDs", "Operator", "Clocks", "JobPlacement"}
 
 
-def test_doctor_exits_2_when_kubeconfig_is_missing(lab):
-    done = lab.cli("doctor", "--kubeconfig=/nowhere", check=False)
-    assert done.returncode == 2
-    assert "/nowhere" in done.stderr
-
-
-def test_power_test_requires_confirmation_then_power_cycles_machine(lab, wait_until):
-    before = lab.commands("rack-3")
-    rejected = lab.cli("power", "test", "rack-3", check=False)
-    assert rejected.returncode == 1
-    assert "--yes" in rejected.stderr
-    output = lab.cli("power", "test", "rack-3", "--yes").stdout
-    steps = re.findall(r"^ +\d+s  (.*)", output, re.MULTILINE)
-    assert set(steps[:3]) == {"Startup Job started", "Startup Job succeeded", "Node registered"}, "in any order"
-    assert steps[3:] == [
-        "Node is ready for pods",
-        "Shutdown Job started",
-        "Shutdown Job succeeded",
-        "Machine is confirmed off",
-    ]
-    assert lab.commands("rack-3") == [*before, "on", "off"]
-    wait_until(lambda: lab.phase("rack-3") == "off")
-    lab.assert_healthy()
-
-
 def test_documented_power_commands_work_and_do_not_leak_password(lab):
     password = "n0body-repeats-this"
     lab.apply({**pool.credentials(), "stringData": {"username": "demo", "password": password}})
@@ -76,6 +51,14 @@ def test_documented_power_commands_work_and_do_not_leak_password(lab):
         assert (done.returncode, done.stderr) == (expected_code, ""), line
         outputs.append(done.stdout)
     assert lab.commands("rack-2") == ["on", "off"]
+    steps = re.findall(r"^ +\d+s  (.*)", "".join(outputs), re.MULTILINE)
+    assert set(steps[:3]) == {"Startup Job started", "Startup Job succeeded", "Node registered"}, "in any order"
+    assert steps[3:] == [
+        "Node is ready for pods",
+        "Shutdown Job started",
+        "Shutdown Job succeeded",
+        "Machine is confirmed off",
+    ]
     objects = lab.kubectl("get", "slots,groups,nodeclaims,jobs,pods,events", "-A", "-o", "json").stdout
     logs = [path.read_text() for path in lab.directory.rglob("*.log")]
     everything = "\n".join([*outputs, objects, *logs])

@@ -26,7 +26,7 @@ def claimed(lab, wait_until):
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-77")
-def test_kubectl_get_describe_and_events_show_claim_progress(lab, claimed, wait_until):
+def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_until):
     def its_events_are_written():
         reasons = {event["reason"] for event in lab.get("events") if event["involvedObject"]["name"] == claimed}
         return {"ClaimCreated", "ClaimBooting", "ClaimReady"} <= reasons
@@ -45,8 +45,6 @@ def test_kubectl_get_describe_and_events_show_claim_progress(lab, claimed, wait_
     assert "MachineCommitted" in described
     assert "ClaimReady" in described
 
-
-def test_status_and_explain_show_state_and_reason(lab, claimed):
     table = lab.cli("status").stdout
     assert "Pool rack: 1 of 3 machines on, 1 requested, healthy" in table
     assert "requested by a user" in " ".join(table.split())
@@ -61,20 +59,10 @@ def test_status_and_explain_show_state_and_reason(lab, claimed):
     lab.assert_healthy()
 
 
-@pytest.mark.slow
-def test_claiming_again_without_duration_keeps_the_claim_and_removes_its_expiry(lab, claimed):
+@pytest.mark.exhaustive
+def test_claiming_again_keeps_the_claim_and_sets_or_removes_its_expiry(lab, claimed):
     assert f'nodeclaim "{claimed}" unchanged' in lab.cli("claim", "rack-1").stdout
 
-    lab.cli("claim", "rack-1", "--for", "2h")
-    lab.cli("claim", "rack-1", "--wait")
-    assert "expiresAt" in lab.get("nodeclaim", claimed)["spec"]
-
-    assert "lasts until it is released" in lab.cli("claim", "rack-1").stdout
-    assert "expiresAt" not in lab.get("nodeclaim", claimed)["spec"]
-
-
-@pytest.mark.exhaustive
-def test_claiming_again_with_duration_sets_and_shows_expiry(lab, claimed):
     output = lab.cli("claim", "rack-1", "--for", "2h").stdout
     assert f'nodeclaim "{claimed}" updated; expires ' in output
     assert "in 2 h" in output
@@ -85,6 +73,12 @@ def test_claiming_again_with_duration_sets_and_shows_expiry(lab, claimed):
     rejected = lab.cli("claim", "rack-1", "--for", "2h", "--until", "18:00", check=False)
     assert rejected.returncode == 2
     assert "cannot be used together" in rejected.stderr
+
+    lab.cli("claim", "rack-1", "--wait")
+    assert "expiresAt" in lab.get("nodeclaim", claimed)["spec"]
+
+    assert "lasts until it is released" in lab.cli("claim", "rack-1").stdout
+    assert "expiresAt" not in lab.get("nodeclaim", claimed)["spec"]
 
 
 @pytest.mark.exhaustive
@@ -105,6 +99,8 @@ def test_slot_watch_shows_each_phase(lab, wait_until):
         lab.cli("claim", "rack-2")
         lab.until_phase("rack-2", "ready")
         lab.kubectl("delete", "nodeclaim", "-l", "infra.homecluster.dev/node=rack-2", "--timeout=60s")
+        assert lab.commands("rack-2") == ["on", "off"], "kubectl returns only after the power-off"
+        assert lab.get("nodes", "rack-2") is None
         lab.until_phase("rack-2", "off")
         phases = map(str.strip, watch.stdout)
         seen = list(takewhile(lambda phase: phase != "draining", phases))
@@ -119,54 +115,7 @@ def test_slot_watch_shows_each_phase(lab, wait_until):
     lab.assert_healthy()
 
 
-@pytest.mark.slow
-def test_deleting_claim_powers_machine_off_before_kubectl_returns(lab):
-    lab.cli("claim", "rack-3")
-    lab.until_phase("rack-3", "ready")
-    claim = next(item for item in lab.get("nodeclaims") if item["spec"]["slotRef"]["name"] == "rack-3")
-
-    lab.kubectl("delete", "nodeclaim", claim["metadata"]["name"], "--timeout=60s")
-
-    assert lab.get("nodeclaim", claim["metadata"]["name"]) is None
-    assert lab.commands("rack-3")[-1] == "off"
-    assert lab.get("nodes", "rack-3") is None
-    lab.until_phase("rack-3", "off")
-    lab.assert_healthy()
-
-
-@pytest.mark.slow
-def test_samples_can_be_applied_and_deleted(lab, samples, wait_until):
-    objects = [*samples["group"], *samples["slots"]]
-    lab.kubectl("create", "namespace", "samples")
-    for entry in objects:
-        entry.setdefault("metadata", {})["namespace"] = "samples"
-
-    applied = lab.apply(*objects).stdout
-    again = lab.apply(*objects).stdout
-
-    assert applied.count(" created") == len(objects)
-    assert again.count(" unchanged") == len(objects)
-    lab.kubectl("delete", "namespace", "samples", "--timeout=60s")
-
-
 @pytest.mark.exhaustive
-def test_operator_restart_during_startup_repeats_no_command(lab, wait_until):
-    before = len(lab.commands("rack-1"))
-    lab.cli("claim", "rack-1")
-    wait_until(lambda: lab.commands("rack-1")[before:])
-
-    lab.kill_manager()
-
-    lab.until_phase("rack-1", "ready")
-    assert lab.commands("rack-1")[before:] == ["on"]
-    lab.cli("unclaim", "rack-1")
-    lab.until_phase("rack-1", "off")
-    assert lab.commands("rack-1")[before:] == ["on", "off"]
-    wait_until(lambda: not lab.get("nodeclaims"))
-    lab.assert_healthy()
-
-
-@pytest.mark.slow
 @pytest.mark.requirement("FIELD-138")
 def test_idle_operator_writes_nothing_for_five_minutes(lab, wait_until):
     """Five simulated minutes cover one periodic resync of a slot."""

@@ -14,7 +14,7 @@ from homelab_autoscaler import package_version
 from homelab_simulation.demo import pool
 from kube_sandbox.net import free_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 def test_power_status_queries_device_without_changing_power(bare_sandbox, wait_until):
@@ -45,7 +45,6 @@ def test_power_status_queries_device_without_changing_power(bare_sandbox, wait_u
     lab.assert_healthy()
 
 
-@pytest.mark.exhaustive
 def test_concurrent_commands_share_one_probe(bare_sandbox, wait_until):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
@@ -65,7 +64,6 @@ def test_concurrent_commands_share_one_probe(bare_sandbox, wait_until):
     assert [output.splitlines()[1].split()[:3] for output in outputs] == [["rack-1", "off", "PASS"]] * 2
 
 
-@pytest.mark.exhaustive
 def test_missing_secret_is_reported_before_any_power_operation(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=2)
@@ -84,7 +82,6 @@ def test_missing_secret_is_reported_before_any_power_operation(bare_sandbox):
     assert lab.get("nodeclaims") == []
 
 
-@pytest.mark.exhaustive
 def test_power_test_cleans_up_on_sigterm(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)

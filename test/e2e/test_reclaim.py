@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 RECLAIM_DISABLED = "5spot.finos.org/reclaim-disabled"
 
@@ -48,7 +48,6 @@ def test_machine_stays_reclaimed_until_returned(bare_sandbox):
     lab.assert_healthy()
 
 
-@pytest.mark.exhaustive
 def test_cluster_api_machine_is_reclaimed_through_node_annotation(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)

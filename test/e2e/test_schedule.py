@@ -10,7 +10,7 @@ from harness.schedule_provider import REFERENCE
 
 from homelab_autoscaler.cli.yaml_files import as_yaml
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 OVERRIDE = "5spot.finos.org/override"
 
@@ -28,7 +28,6 @@ def override_annotation(lab, name):
     return lab.get("scheduledmachine", name)["metadata"].get("annotations", {}).get(OVERRIDE)
 
 
-@pytest.mark.exhaustive
 def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
     lab = bare_sandbox
     without_crds = lab.cli("schedule", "office", check=False)
@@ -103,7 +102,6 @@ def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
     assert len(lines) == 4
 
 
-@pytest.mark.exhaustive
 def test_schedule_with_a_provider_shows_its_answer_and_extends_from_now(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
@@ -127,7 +125,6 @@ def test_schedule_with_a_provider_shows_its_answer_and_extends_from_now(bare_san
     assert earliest < datetime.fromisoformat(until) < datetime.now(UTC) + timedelta(hours=3)
 
 
-@pytest.mark.exhaustive
 def test_invalid_flags_are_rejected_before_any_write(bare_sandbox):
     bare_sandbox.declare_pool(machines=1)
     bare_sandbox.apply(scheduled_machine("office", "rack-1", daysOfWeek=["mon"], hoursOfDay=["9"]))

@@ -3,10 +3,9 @@ import re
 import pytest
 from sample_homelab import open_url, read_url
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.exhaustive]
 
 
-@pytest.mark.exhaustive
 @pytest.mark.timeout(300)
 def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
     def origin(child):

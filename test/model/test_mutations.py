@@ -12,7 +12,7 @@ from slotmodel.system_under_test import SystemUnderTest
 ALL_MUTATIONS = MUTATIONS | RECLAIM_MUTATIONS | OPT_IN_MUTATIONS
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.timeout(600)
 def test_search_is_deterministic(monkeypatch):
     runs = []
@@ -23,10 +23,10 @@ def test_search_is_deterministic(monkeypatch):
     assert runs[0] == runs[1]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-27", "CLAIM-145", "CLAIM-148", "FAULT-136")
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", ALL_MUTATIONS)
-@pytest.mark.matrix
 def test_search_finds_counterexample_when_safety_check_is_disabled(monkeypatch, name):
     mutation = ALL_MUTATIONS[name]
     mutation.apply(monkeypatch)

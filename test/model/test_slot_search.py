@@ -79,9 +79,9 @@ def search():
     clear_caches()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", BOUNDS)
-@pytest.mark.matrix
 def test_reachable_states_satisfy_invariants_and_converge(search, name):
     check(search, name, bounds(BOUNDS, name))
 
@@ -96,6 +96,7 @@ def test_reachable_states_with_ups_and_wakes_satisfy_invariants_and_converge(sea
 
 @pytest.mark.requirement("FAULT-146")
 @pytest.mark.parametrize("name", ["a manual claim with a pod on a low battery", "a woken machine that is idle"])
+@pytest.mark.matrix
 def test_one_action_during_shedding_or_idle_release_satisfies_invariants(search, name):
     check(search, name, [(1, 0, 0)])
 

@@ -25,6 +25,7 @@ def start_blocked_drain(cluster):
     cluster.run(20)
 
 
+@pytest.mark.slow
 def test_startup_and_shutdown_are_counted_once_by_leader_only(cluster, metrics):
     standby = MetricsProbe(cluster, is_leader=False)
     claim = cluster.claim_and_wait_until_ready()
@@ -53,7 +54,7 @@ def test_startup_and_shutdown_are_counted_once_by_leader_only(cluster, metrics):
         assert standby[name] == {}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_failed_boot_gauge_grows_until_a_boot_succeeds(cluster, metrics):
     cluster.set_power_script("on", "m", commands_sent=0, code=1)
     for _ in range(2):
@@ -100,6 +101,7 @@ def test_job_never_unsuspended_counts_as_withdrawn_not_failed(cluster, metrics):
     assert "pool failed" not in metrics["boot_attempts_total"]
 
 
+@pytest.mark.slow
 def test_cancelled_startup_counts_as_interrupted(cluster, metrics):
     claim = cluster.create_claim()
     cluster.until("released", lambda: cluster.refetch(claim).status.power_requested_at)
@@ -118,6 +120,7 @@ def test_timed_out_drain_counts_once_despite_repeated_shutdown_failures(cluster,
     assert metrics["slot_shutdown_attempts"]["pool m"] == power_job_counts(metrics)["pool shutdown failed"] > 1
 
 
+@pytest.mark.exhaustive
 def test_drain_counts_as_aborted_when_machine_is_claimed_again(cluster, metrics):
     start_blocked_drain(cluster)
     again = cluster.create_manual_claim("again")

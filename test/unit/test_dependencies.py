@@ -28,9 +28,17 @@ def normalize(requirement):
     return re.match(r"[\w.-]+", requirement)[0].lower().replace("_", "-")
 
 
+def statements(node):
+    """Yield all nested statements. This is much faster than `ast.walk`, which also visits expressions."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, field, ()):
+            yield child
+            yield from statements(child)
+
+
 def imported_packages(folder):
     for path in folder.rglob("*.py"):
-        for node in ast.walk(ast.parse(path.read_bytes())):
+        for node in statements(ast.parse(path.read_bytes())):
             if isinstance(node, ast.Import):
                 yield from (alias.name.partition(".")[0] for alias in node.names)
             elif isinstance(node, ast.ImportFrom) and not node.level:
@@ -42,6 +50,7 @@ def distribution_of():
     return {package: normalize(names[0]) for package, names in packages_distributions().items()} | KNOWN_PACKAGES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", [".", "sandbox", "simulation"])
 def test_declared_dependencies_match_imports(folder, distribution_of):
     config = tomllib.loads((ROOT / folder / "pyproject.toml").read_text())
@@ -56,6 +65,7 @@ def test_declared_dependencies_match_imports(folder, distribution_of):
     assert required - imported == set(), f"remove these from {folder}/pyproject.toml"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["examples", "hack", "test"])
 def test_development_code_imports_only_declared_packages(folder, distribution_of):
     declared = set()

@@ -57,6 +57,7 @@ def wait_for_origin(homelab, children, dashboard):
     return url[1]
 
 
+@pytest.mark.slow
 def test_json_matches_its_schema_and_the_status_command(origin, homelab):
     summary, pool, machine = fetch_validated_documents(origin)
     counted = {
@@ -95,7 +96,7 @@ def test_documented_homepage_snippet_finds_its_values(origin):
     assert [type(response[mapping["field"]]) in {int, float} for mapping in widget["mappings"]] == [True] * 4
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_dashboard_shows_resources_that_the_user_cannot_list_as_unknown(homelab, tmp_path):
     with ChildProcesses(tmp_path) as children:
         dashboard = children.start(
@@ -144,7 +145,7 @@ def test_change_streams_one_row_and_update_thread_runs_only_with_clients(homelab
         homelab.plane.eventually(lambda: not running(), "the thread ends")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_copyable_commands_include_the_kubeconfig_and_context(homelab, tmp_path):
     config = yaml.safe_load(Path(homelab.plane.kubeconfig).read_text("utf-8"))
     config["contexts"].append(config["contexts"][0] | {"name": "it's $(mine)"})
@@ -158,6 +159,7 @@ def test_copyable_commands_include_the_kubeconfig_and_context(homelab, tmp_path)
     assert commands == [["homelab-autoscaler", "unclaim", "rack-1", *flags]]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("at", ["9999-12-31T23:59:59-12:00", "0001-01-01T00:00:01+12:00"])
 def test_extreme_timestamps_in_one_slot_do_not_break_any_page(homelab, at):
     last = {"phase": "failed", "attempt": 9, "streakAt": at}
@@ -217,6 +219,7 @@ def test_user_who_may_only_read_a_pod_gets_a_partial_explanation(homelab):
     assert "kubectl describe pod waiting -n homelab" in output
 
 
+@pytest.mark.slow
 def test_web_ui_without_sign_in_has_no_buttons_and_rejects_actions(origin):
     assert "<summary" not in read_url(origin)
     request = Request(f"{origin}/api/v1/machines/homelab/rack-4/claim", b"{}", {"Content-Type": "application/json"})

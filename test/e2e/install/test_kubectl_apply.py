@@ -32,6 +32,11 @@ def kubeconfig():
         yield str(server.kubeconfig)
 
 
+@pytest.fixture(scope="module")
+def default_objects():
+    return list(yaml.load_all(kubectl("kustomize", DEFAULT).stdout, yaml.CSafeLoader))
+
+
 def apply_results(applied):
     """Map each object to its kubectl result, for example "created"."""
     return dict(line.rsplit(" ", 1) for line in applied.stdout.splitlines())
@@ -52,27 +57,27 @@ def test_default_install_is_idempotent_accepts_samples_and_uninstalls(kubeconfig
     assert "homelab-autoscaler" not in left.stdout
 
 
+@pytest.mark.slow
 def test_optional_admission_policies_are_unchanged_by_second_apply(kubeconfig):
     files = [f"--filename={ROOT}/config/{name}/policy.yaml" for name in ("agent", "components/wake-on-lan")]
     kubectl("apply", *files, kubeconfig=kubeconfig)
     assert set(apply_results(kubectl("apply", *files, kubeconfig=kubeconfig)).values()) == {"unchanged"}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-8", "SEC-515")
 @pytest.mark.parametrize("component", COMPONENTS)
-def test_each_component_builds_on_default_install(component, tmp_path):
+def test_each_component_builds_on_default_install(component, default_objects, tmp_path):
     config = os.path.relpath(ROOT / "config", tmp_path)
     content = {"resources": [f"{config}/default"], "components": [f"{config}/{component}"]}
     (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(content))
     built = list(yaml.load_all(kubectl("kustomize", str(tmp_path)).stdout, yaml.CSafeLoader))
-    plain = list(yaml.load_all(kubectl("kustomize", DEFAULT).stdout, yaml.CSafeLoader))
     # These only patch existing objects.
     if component in {"components/guaranteed", "components/notifications", "components/webhook-client-auth"}:
-        assert len(built) == len(plain)
+        assert len(built) == len(default_objects)
     else:
-        assert len(built) > len(plain)
-    assert built != plain
+        assert len(built) > len(default_objects)
+    assert built != default_objects
     deployment = next(body for body in built if body["kind"] == "Deployment")
     arguments = deployment["spec"]["template"]["spec"]["containers"][0]["args"]
     assert ("--all-namespaces" in arguments) == ("all-namespaces" in component)

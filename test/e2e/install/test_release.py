@@ -12,7 +12,7 @@ from installed.cluster import ROOT, kubectl
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.testing import running_api_server
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 DOCS_AND_KUSTOMIZATIONS = [ROOT / "README.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("config/**/kustomization.yaml")]
 
 
@@ -22,6 +22,7 @@ def build_release(image, folder):
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.slow
 def test_install_manifest_applies_and_rollback_manifest_omits_only_crds(tmp_path):
     image = f"registry.example:5000/lab/manager@sha256:{'5e' * 32}"
     assert build_release(image, tmp_path).stderr == ""
@@ -46,6 +47,7 @@ def test_install_manifest_applies_and_rollback_manifest_omits_only_crds(tmp_path
         assert kubectl_output("get", "deployments,daemonsets", "-A", print_images) == [image, image]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("image", ["registry.example:5000/manager", "manager:latest"])
 def test_image_without_version_is_rejected(image, tmp_path):
     assert f'IMAGE "{image}" has no fixed version' in build_release(image, tmp_path).stderr

@@ -16,7 +16,7 @@ from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.testing.hosted import HostedControlPlane
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.exhaustive]
 
 KUBECTL = shutil.which("kubectl", path=str(Path(sys.executable).parent))
 

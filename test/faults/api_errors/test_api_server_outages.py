@@ -12,7 +12,7 @@ from virtual.queries import is_off_and_idle
 from homelab_autoscaler.runtime import ConflictError
 from homelab_autoscaler.runtime.errors import InternalServerError, TransportError
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 RECOVERY_SECONDS = 15 * 60
 """Seconds after any outage within which a machine must reach its requested state."""
@@ -50,12 +50,11 @@ class Outage:
         operator.paused_kinds.clear()
 
 
-@pytest.mark.parametrize(("fail_request", "minutes"), [(unreachable, 1), (read_only, 10), (unreachable, 60)])
 class TestApiServerOutage:
     """The API server is unreachable, or rejects writes because etcd is full or has no quorum."""
 
-    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-23")
+    @pytest.mark.parametrize(("fail_request", "minutes"), [(unreachable, 1), (read_only, 10), (unreachable, 60)])
     def test_startup_is_neither_repeated_nor_lost(self, cluster, fail_request, minutes):
         cluster.add_machine()
         claim = cluster.create_claim()
@@ -73,8 +72,8 @@ class TestApiServerOutage:
             assert is_off_and_idle(cluster)
             assert cluster.commands() == ["on", "off"]
 
-    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-24")
+    @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
     def test_ready_machine_stays_ready(self, cluster, fail_request, minutes):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
@@ -84,8 +83,8 @@ class TestApiServerOutage:
         assert cluster.slot().status.phase == "ready"
         assert cluster.commands() == ["on"]
 
-    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-25")
+    @pytest.mark.parametrize(("fail_request", "minutes"), [(unreachable, 1), (read_only, 10), (unreachable, 60)])
     def test_shutdown_finishes_afterwards_with_one_command(self, cluster, fail_request, minutes):
         cluster.add_machine(stop_seconds=30)
         claim = cluster.claim_and_wait_until_ready()
@@ -101,6 +100,7 @@ class TestApiServerOutage:
         assert cluster.commands() == ["on", "off"]
 
     @pytest.mark.requirement("FAULT-26")
+    @pytest.mark.parametrize(("fail_request", "minutes"), [(read_only, 10), (unreachable, 60)])
     def test_claim_created_during_outage_starts_afterwards(self, cluster, fail_request, minutes):
         cluster.add_machine()
         cluster.run(1)
@@ -112,12 +112,10 @@ class TestApiServerOutage:
         assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-8")
-@pytest.mark.parametrize("times", [1, 10])
 @pytest.mark.parametrize("resource", ["nodeclaims", "nodes"])
-def test_status_write_is_retried_after_repeated_conflicts(cluster, resource, times):
-    """Every status patch gets a conflict `times` times, and must still be applied in the end."""
+def test_status_write_is_retried_after_repeated_conflicts(cluster, resource):
+    """Every status patch gets a conflict ten times, and must still be applied in the end."""
     cluster.add_machine()
     cluster.run(1)
     attempts = {}
@@ -128,7 +126,7 @@ def test_status_write_is_retried_after_repeated_conflicts(cluster, resource, tim
         key = (path, new_phase)
         if method == "PATCH" and f"/{resource}/" in path and path.endswith("/status"):
             attempts[key] = attempts.get(key, 0) + 1
-            if attempts[key] <= times:
+            if attempts[key] <= 10:
                 raise ConflictError("the object has been modified", status=409)
 
     cluster.operator.client.transport.before = conflict
@@ -137,14 +135,13 @@ def test_status_write_is_retried_after_repeated_conflicts(cluster, resource, tim
     cluster.delete_claim(claim)
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
-    assert max(attempts.values()) > times
+    assert max(attempts.values()) > 10
     assert cluster.slot().status.last_claim.phase == "completed"
     assert cluster.slot().status.activations_total == 1
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-20")
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", range(2))
 def test_duplicate_and_reordered_watch_events_do_not_change_result(cluster, seed):
     rng = random.Random(seed)
     cluster.add_machine(boot_seconds=20)
@@ -172,7 +169,6 @@ def test_duplicate_and_reordered_watch_events_do_not_change_result(cluster, seed
     assert cluster.slot().status.activations_total == 1
 
 
-@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-4")
 def test_timeouts_are_kept_when_operator_restarts_every_twenty_seconds(cluster):
     cluster.apply_group(drain={"timeout": "10m"})

@@ -6,7 +6,7 @@ from virtual.queries import job_commands
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import NodeClaim
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
 def record_requests(cluster):
@@ -16,7 +16,6 @@ def record_requests(cluster):
     return requests
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FIELD-139")
 @pytest.mark.parametrize("lagging_kinds", [(NodeClaim,), (NodeClaim, Job)], ids=["claims", "claims and Jobs"])
 def test_cache_lag_during_startup_does_not_flood_api_server(cluster, lagging_kinds):

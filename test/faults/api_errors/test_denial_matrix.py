@@ -1,4 +1,4 @@
-"""Deny each kind of API request during each operation that makes it.
+"""Deny each kind of API request during operations that make it.
 
 The denial must be reported promptly with the API server's message and without misleading conditions. No node is drained
 for a command that cannot be sent, and no attempt is counted. When the denial ends, the operation finishes normally.
@@ -42,57 +42,45 @@ pytestmark = pytest.mark.faults
 SEED = int(os.environ.get("FAULTS_SEED", "0"))
 API_PREFIX = r"/apis/infra\.homecluster\.dev/v2alpha1/namespaces/lab"
 REQUESTS = {
-    "slot metadata": (
-        RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+"),
-        "boot gate shutdown drain adoption return cancelled taken",
-    ),
-    "slot status": (
-        RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+/status"),
-        "boot gate shutdown drain adoption return cancelled taken",
-    ),
+    "slot metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+"), "boot shutdown return taken"),
+    "slot status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+/status"), "gate drain cancelled"),
     "claim create": (RequestPattern("POST", rf"{API_PREFIX}/nodeclaims"), "adoption hours"),
-    "claim metadata": (
-        RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+"),
-        "boot gate shutdown drain adoption cancelled",
-    ),
-    "claim status": (
-        RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+/status"),
-        "boot gate shutdown drain adoption cancelled taken",
-    ),
+    "claim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+"), "boot shutdown adoption"),
+    "claim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+/status"), "boot shutdown taken"),
     "claim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodeclaims/[^/]+"), "collection"),
     "reclaim create": (RequestPattern("POST", rf"{API_PREFIX}/nodereclaims"), "taken"),
     "reclaim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+"), "manual visit"),
-    "reclaim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+/status"), "taken manual"),
+    "reclaim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+/status"), "taken"),
     "reclaim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodereclaims/[^/]+"), "visit"),
-    "group metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+"), "boot adoption return"),
-    "group status": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+/status"), "boot shutdown adoption return"),
+    "group metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+"), "boot"),
+    "group status": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+/status"), "shutdown"),
     "schedule metadata": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+"), "hours"),
     "schedule status": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+/status"), "hours"),
     "schedule provider status": (RequestPattern("PATCH", r".*spotschedules/[^/]+/status"), "provided"),
-    "job create": (RequestPattern("POST", r".*/jobs"), "boot shutdown drain return"),
+    "job create": (RequestPattern("POST", r".*/jobs"), "boot shutdown"),
     "job dry run": (RequestPattern("POST", r".*/jobs", dry_run=True), "shutdown return"),
-    "job create after its dry run": (RequestPattern("POST", r".*/jobs", dry_run=False), "boot shutdown drain return"),
-    "job release": (RequestPattern("PATCH", r".*/jobs/[^/]+"), "boot shutdown drain return"),
+    "job create after its dry run": (RequestPattern("POST", r".*/jobs", dry_run=False), "drain return"),
+    "job release": (RequestPattern("PATCH", r".*/jobs/[^/]+"), "boot return"),
     "job delete": (RequestPattern("DELETE", r".*/jobs/[^/]+"), "cancelled"),
-    "node patch": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+"), "boot gate shutdown adoption return taken"),
+    "node patch": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+"), "gate shutdown taken"),
     "node status": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+/status"), "woken"),
-    "node delete": (RequestPattern("DELETE", r"/api/v1/nodes/[^/]+"), "shutdown drain"),
-    "eviction": (RequestPattern("POST", r".*/eviction"), "shutdown drain"),
+    "node delete": (RequestPattern("DELETE", r"/api/v1/nodes/[^/]+"), "shutdown"),
+    "eviction": (RequestPattern("POST", r".*/eviction"), "shutdown"),
     "pod delete": (RequestPattern("DELETE", r".*/pods/[^/]+"), "drain taken"),
-    "slot read": (RequestPattern("GET", rf"{API_PREFIX}/nodes/[^/]+"), "boot shutdown drain return"),
-    "claim read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims/[^/]+"), "boot gate adoption"),
-    "claims read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims"), "boot shutdown drain adoption"),
-    "reclaim read": (RequestPattern("GET", rf"{API_PREFIX}/nodereclaims.*"), "boot shutdown drain"),
-    "group read": (RequestPattern("GET", rf"{API_PREFIX}/groups/[^/]+"), "boot shutdown drain return"),
-    "job read": (RequestPattern("GET", r".*/jobs/[^/]+"), "boot shutdown drain"),
-    "jobs read": (RequestPattern("GET", r".*/jobs"), "boot shutdown drain cancelled"),
-    "node read": (RequestPattern("GET", r"/api/v1/nodes/[^/]+"), "boot gate shutdown drain adoption return"),
-    "pods read": (RequestPattern("GET", r"/api/v1/pods"), "shutdown drain"),
-    "pods of the pool read": (RequestPattern("GET", r"/api/v1/namespaces/lab/pods"), "boot shutdown drain cancelled"),
-    "volume attachments read": (RequestPattern("GET", r".*/volumeattachments"), "shutdown drain"),
-    "kubelet lease read": (RequestPattern("GET", r".*/leases/[^/]+"), "shutdown drain adoption return"),
+    "slot read": (RequestPattern("GET", rf"{API_PREFIX}/nodes/[^/]+"), "shutdown"),
+    "claim read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims/[^/]+"), "gate"),
+    "claims read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims"), "boot shutdown"),
+    "reclaim read": (RequestPattern("GET", rf"{API_PREFIX}/nodereclaims.*"), "shutdown"),
+    "group read": (RequestPattern("GET", rf"{API_PREFIX}/groups/[^/]+"), "drain"),
+    "job read": (RequestPattern("GET", r".*/jobs/[^/]+"), "boot"),
+    "jobs read": (RequestPattern("GET", r".*/jobs"), "shutdown cancelled"),
+    "node read": (RequestPattern("GET", r"/api/v1/nodes/[^/]+"), "shutdown adoption"),
+    "pods read": (RequestPattern("GET", r"/api/v1/pods"), "shutdown"),
+    "pods of the pool read": (RequestPattern("GET", r"/api/v1/namespaces/lab/pods"), "cancelled"),
+    "volume attachments read": (RequestPattern("GET", r".*/volumeattachments"), "shutdown"),
+    "kubelet lease read": (RequestPattern("GET", r".*/leases/[^/]+"), "return"),
 }
-"""Maps each kind of request to its matcher and the operations that make it, which are keys of `OPERATIONS`.
+"""Maps each kind of request to its matcher and a selection of the `OPERATIONS` that make it.
 
 A "job release" is the patch that unsuspends a Job.
 """

@@ -62,8 +62,10 @@ def is_job_unsuspend(method, path, body):
     return method == "PATCH" and "/jobs/" in path
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-160")
 @pytest.mark.parametrize("is_denied", [is_attempt_count_patch, is_job_create, is_job_unsuspend])
+@pytest.mark.matrix
 def test_denial_after_drain_is_rolled_back_and_retried_once_per_idle_resync(cluster, deny_requests, is_denied):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -91,7 +93,7 @@ def test_denial_after_drain_is_rolled_back_and_retried_once_per_idle_resync(clus
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-161", "FIELD-163")
 @pytest.mark.parametrize("denied_path", ["/nodes/node-m", "/nodes/m", "/jobs", "/nodereclaims/m"])
 def test_denied_uncached_check_limits_job_creation_and_is_reported_on_claim(cluster, deny_requests, denied_path):
@@ -114,6 +116,7 @@ def test_denied_uncached_check_limits_job_creation_and_is_reported_on_claim(clus
 
 @pytest.mark.requirement("FIELD-163")
 @pytest.mark.parametrize("restarted", [False, True])
+@pytest.mark.matrix
 def test_denied_unsuspend_fails_claim_at_deadline_with_server_message(cluster, deny_requests, restarted):
     cluster.add_machine()
     deny_requests(is_job_unsuspend)
@@ -132,6 +135,7 @@ def test_denied_unsuspend_fails_claim_at_deadline_with_server_message(cluster, d
     assert job_commands(cluster) == [], "no power-on was sent, so no shutdown is pending"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-157")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster, deny_requests, restarted):
@@ -151,6 +155,7 @@ def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster, deny_
     assert [entry.reason for entry in cluster.reported].count("DrainForced") == 1
 
 
+@pytest.mark.exhaustive
 def test_denied_lease_read_is_reported_and_shutdown_stays_unconfirmed(cluster, deny_requests):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -167,6 +172,7 @@ def test_denied_lease_read_is_reported_and_shutdown_stays_unconfirmed(cluster, d
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-164")
 def test_denial_condition_is_cleared_when_operation_is_obsolete(cluster, deny_requests):
     """The claim was deleted and the machine was powered off, so the denied request is never retried."""

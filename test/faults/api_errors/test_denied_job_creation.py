@@ -39,9 +39,9 @@ def reported_denial(obj):
     return found.message if found is not None and found.status == "True" else None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-158")
-@pytest.mark.parametrize("denial", DENIAL_RESPONSES)
+@pytest.mark.parametrize("denial", ["no right", "invalid", "webhook with 409", "policy with 500"])
 def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cluster, denier, denial):
     cluster.add_machine()
     cluster.start()
@@ -63,6 +63,7 @@ def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cl
     assert cluster.refetch(claim).status.attempt == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-158")
 def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(cluster, denier):
     cluster.add_machine()
@@ -76,7 +77,7 @@ def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(clus
     assert cluster.slot().status.last_claim.streak_at is None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-168")
 @pytest.mark.parametrize("claim_deleted", [False, True])
 @pytest.mark.parametrize("denied_request", [JOB_CREATE, CLAIM_PATCH], ids=["job", "finalizer"])
@@ -99,10 +100,9 @@ def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denie
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-159")
-@pytest.mark.parametrize("denial", DENIAL_RESPONSES)
-@pytest.mark.matrix
+@pytest.mark.parametrize("denial", ["quota", "webhook with 400", "webhook with 409"])
 def test_node_is_not_drained_while_shutdown_job_is_denied(cluster, denier, denial):
     cluster.add_machine()
     cluster.start()

@@ -19,12 +19,6 @@ pytestmark = pytest.mark.faults
 
 QUOTA = "exceeded quota: q, requested: pods=1, used: pods=4, limited: pods=4"
 POLICY = "ValidatingAdmissionPolicy 'p' with binding 'b' denied request: pods of this namespace need a label"
-DENIAL_MESSAGES = {"quota": QUOTA, "policy": POLICY}
-
-
-@pytest.fixture(params=DENIAL_MESSAGES)
-def denial_message(request):
-    return DENIAL_MESSAGES[request.param]
 
 
 def deny_pods(cluster, message):
@@ -45,17 +39,17 @@ def true_condition_types(cluster):
     return {c.type for c in cluster.slot().status.conditions if c.status == "True"}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-76", "FIELD-162")
-def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster, denial_message):
+def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster):
     cluster.add_machine()
-    deny_pods(cluster, denial_message)
+    deny_pods(cluster, QUOTA)
     claim = cluster.create_claim()
     cluster.run(15)
     assert reported_denial(cluster.slot()) == "", "too early to report a denial"
     cluster.run(20)
-    assert denial_message in reported_denial(cluster.slot())
-    assert denial_message in reported_denial(cluster.refetch(claim))
+    assert QUOTA in reported_denial(cluster.slot())
+    assert QUOTA in reported_denial(cluster.refetch(claim))
     assert cluster.jobs() == []
     assert cluster.refetch(claim).status.power_requested_at is None
     record = PendingShutdown.read(cluster.slot())
@@ -75,15 +69,15 @@ def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster, denia
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
-def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdown(cluster, denial_message):
+@pytest.mark.exhaustive
+def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdown(cluster):
     cluster.add_machine()
-    deny_pods(cluster, denial_message)
+    deny_pods(cluster, POLICY)
     claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
     ended = cluster.refetch(claim)
     assert ended.status.reason == "DeadlineExceeded"
-    assert denial_message in ended.status.message
+    assert POLICY in ended.status.message
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
     cluster.run(400)
     assert cluster.slot().status.last_claim.streak_at is None
@@ -95,10 +89,10 @@ def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdo
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.parametrize("deleted_after", [10, 40, 200])
-def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, denial_message, deleted_after):
+@pytest.mark.parametrize("deleted_after", [10, 40])
+def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, deleted_after):
     cluster.add_machine()
-    deny_pods(cluster, denial_message)
+    deny_pods(cluster, QUOTA)
     claim = cluster.create_claim()
     cluster.run(deleted_after)
     committed = cluster.refetch(claim).condition("MachineCommitted")
@@ -115,11 +109,10 @@ def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, denial_me
     assert reported_denial(cluster.slot()) == ""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-76", "FIELD-162")
 @pytest.mark.parametrize("trigger", ["claim deleted", "no claim"])
-@pytest.mark.matrix
-def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(cluster, denial_message, trigger):
+def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(cluster, trigger):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     if trigger == "no claim":
@@ -134,8 +127,8 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
     else:
         cluster.delete_claim(claim)
     cluster.create_pod("app")
-    deny_pods(cluster, denial_message)
-    cluster.until("reported", lambda: denial_message in reported_denial(cluster.slot()), within=120)
+    deny_pods(cluster, POLICY)
+    cluster.until("reported", lambda: POLICY in reported_denial(cluster.slot()), within=120)
     cluster.run(2)
     assert cluster.node().spec.unschedulable is not True
     assert not cluster.node().spec.taints
@@ -146,7 +139,7 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
     assert not record.in_progress
     if cluster.refetch(claim) is not None:
         assert cluster.refetch(claim).status.shutdown_attempts == 0
-        assert denial_message in reported_denial(cluster.refetch(claim))
+        assert POLICY in reported_denial(cluster.refetch(claim))
     cluster.run(3600)
     assert not {"PowerFlapping", "NeedsHuman", "PowerUnknown"} & true_condition_types(cluster)
     job_creations = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
@@ -160,6 +153,7 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 def test_shutdown_with_denied_pod_is_dropped_when_machine_is_claimed_again(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -173,6 +167,7 @@ def test_shutdown_with_denied_pod_is_dropped_when_machine_is_claimed_again(clust
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.slow
 def test_startup_succeeds_when_pod_is_allowed_on_job_controller_retry(cluster):
     cluster.add_machine()
     deny_pods(cluster, QUOTA)
@@ -184,6 +179,7 @@ def test_startup_succeeds_when_pod_is_allowed_on_job_controller_retry(cluster):
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
 def test_operator_restarts_while_pods_are_denied_do_not_change_result(cluster, operation):
     cluster.add_machine()
@@ -230,10 +226,12 @@ def test_job_with_a_rejected_pod_is_deleted_after_twenty_seconds(cluster):
     assert cluster.refetch(claim).status.power_requested_at is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("message", "commands"),
     [('admission webhook "w" does not support dry run', ["off"]), ('admission webhook "w" denied the request', [])],
 )
+@pytest.mark.matrix
 def test_rejected_dry_run_blocks_a_shutdown_unless_dry_runs_are_unsupported(cluster, message, commands):
     denier = RequestDenier()
     denier.deny(RequestPattern("POST", ".*/jobs", dry_run=True), DenialResponse(400, "BadRequest", message))

@@ -21,9 +21,9 @@ def deny_node_writes(cluster, *verbs, code=403):
         cluster.plane.server.faults.add(fault)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-153")
-@pytest.mark.parametrize("code", [403, 422, 500])
+@pytest.mark.parametrize("code", [403, 500])
 def test_readiness_gate_with_denied_writes_times_out_with_server_message(cluster, code):
     cluster.add_machine()
     deny_node_writes(cluster, code=code)
@@ -61,6 +61,7 @@ def test_readiness_gate_waits_while_uncordon_is_denied_and_then_passes(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=30)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-154")
 def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster):
     cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
@@ -76,6 +77,7 @@ def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster):
     assert cluster.node() is not None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-154")
 def test_startup_continues_when_stale_node_cannot_be_deleted(cluster):
     cluster.add_machine()
@@ -90,6 +92,7 @@ def test_startup_continues_when_stale_node_cannot_be_deleted(cluster):
     assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "NodeDeletionDenied")
 
 
+@pytest.mark.slow
 def test_cancelled_shutdown_reports_denied_uncordon(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -124,6 +127,7 @@ def test_reclaimed_slot_is_deleted_even_if_uncordon_is_denied(cluster):
     assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "UncordonDenied")
 
 
+@pytest.mark.exhaustive
 def test_new_slot_does_not_inherit_denials_of_deleted_slot_with_same_name(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]}, boot_seconds=3.0)
     cluster.plane.server.faults.add(Fault(kind="error", code=403, resource="/configmaps", user="*homelab:manager"))

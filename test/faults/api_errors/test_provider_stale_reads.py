@@ -57,7 +57,7 @@ def test_stale_read_does_not_claim_slot_twice(machine_harness, provider):
     assert [entry.uid for entry in machine_harness.pool.claims()] == [claim.uid]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-146", "FAULT-110")
 def test_stale_read_that_misses_manual_claim_causes_one_power_on(machine_harness, provider):
     stale = provider.snapshot()

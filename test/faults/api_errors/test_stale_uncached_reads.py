@@ -9,15 +9,17 @@ from virtual.queries import is_off_and_idle
 
 from kube_sandbox.apiserver import Fault
 
-pytestmark = [pytest.mark.faults, pytest.mark.slow]
+pytestmark = pytest.mark.faults
 OPERATOR = "system:serviceaccount:homelab:*"
-RESOURCES = ["nodeclaims", "jobs", "infra.homecluster.dev/nodes", "/nodes", "*"]
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("FAULT-9")
-@pytest.mark.parametrize("resource", RESOURCES)
-@pytest.mark.parametrize("revisions_behind", [2, 12])
+@pytest.mark.parametrize(
+    ("resource", "revisions_behind"),
+    [("nodeclaims", 12), ("jobs", 12), ("infra.homecluster.dev/nodes", 2), ("/nodes", 2), ("*", 2), ("*", 12)],
+)
 def test_startup_and_shutdown_with_stale_reads_send_each_command_once(cluster, resource, revisions_behind):
     """A stale uncached check can cancel the Job, so that the claim fails at its deadline.
 
@@ -52,7 +54,7 @@ def was_startup_unsuspended(cluster):
     return any(write.name.endswith("-startup") for write in changed)
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-9")
 @pytest.mark.parametrize("moment", ["its boot begins", "its power-on was sent"])
 @pytest.mark.parametrize("revisions_behind", [2, 12])

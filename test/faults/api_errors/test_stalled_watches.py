@@ -10,6 +10,7 @@ from homelab_autoscaler.runtime import MergePatch
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-10")
 def test_claim_deleted_during_stalled_watch_causes_no_power_on(machine_harness):
     proxy = machine_harness.start_proxied_manager()
@@ -27,6 +28,7 @@ def test_claim_deleted_during_stalled_watch_causes_no_power_on(machine_harness):
     assert machine_harness.pool.jobs() == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-11", "FIELD-76")
 def test_claim_recreated_during_stalled_watch_causes_one_power_on(machine_harness):
     proxy = machine_harness.start_proxied_manager()
@@ -47,7 +49,7 @@ def test_claim_recreated_during_stalled_watch_causes_one_power_on(machine_harnes
     assert machine_harness.commands == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-143", "CLAIM-144", "STATE-62", "FAULT-12")
 @pytest.mark.parametrize("stalled_watch", ["nodereclaims", "nodeclaims", "nodes", "slots"])
 def test_uncached_check_detects_missed_change_before_startup(machine_harness, stalled_watch):
@@ -94,7 +96,7 @@ def test_uncached_check_detects_missed_change_before_startup(machine_harness, st
             assert machine_harness.commands in ([], ["off"], ["on", "off"])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-143", "FAULT-12")
 @pytest.mark.parametrize("stalled_watch", ["nodereclaims", "nodeclaims"])
 def test_uncached_check_detects_missed_change_before_shutdown(make_machine_harness, settings_with, stalled_watch):
@@ -122,7 +124,6 @@ def test_uncached_check_detects_missed_change_before_shutdown(make_machine_harne
     assert harness.world.power(harness.machine) == "up"
 
 
-@pytest.mark.slow
 def test_unclaimed_machine_stays_on_for_claim_missing_from_cache(make_machine_harness, settings_with):
     harness = make_machine_harness(settings=settings_with(never_used_wait=0.1, lock_timeout=2), on=True)
     harness.pool.until("on", harness.is_ready)
@@ -138,7 +139,7 @@ def test_unclaimed_machine_stays_on_for_claim_missing_from_cache(make_machine_ha
     assert harness.commands == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-63", "FAULT-14")
 @pytest.mark.parametrize("stalled_watch", ["nodeclaims", "nodes"])
 def test_readiness_gate_uses_uncached_reads(make_machine_harness, stalled_watch):
@@ -174,7 +175,7 @@ def test_readiness_gate_uses_uncached_reads(make_machine_harness, stalled_watch)
     assert harness.pool.slot(harness.machine).status.phase != "ready"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-183", "FAULT-15")
 def test_shutdown_does_not_delete_node_of_machine_that_restarted(make_machine_harness, settings_with):
     """A running kubelet does not register again, so deleting its Node would leave the machine on unnoticed."""
@@ -195,6 +196,7 @@ def test_shutdown_does_not_delete_node_of_machine_that_restarted(make_machine_ha
     assert harness.commands == ["on", "off", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-185")
 def test_startup_does_not_delete_stale_node_that_became_ready(make_machine_harness, settings_with):
     harness = make_machine_harness(settings=settings_with(lock_timeout=2))
@@ -222,6 +224,7 @@ def _node_delete_finished(proxy):
     return len(proxy.requests) > last + 3
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-13")
 def test_stale_response_to_uncached_check_still_ends_with_machine_off(machine_harness):
     """A real API server answers this read with current data. Even if not, the machine must end up off."""
@@ -238,7 +241,7 @@ def test_stale_response_to_uncached_check_still_ends_with_machine_off(machine_ha
     assert machine_harness.commands in ([], ["on", "off"], ["off"])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-108", "FAULT-16")
 def test_renewed_lock_is_not_taken_over_based_on_stale_cache(machine_harness):
     """The cached lock has expired, but the resourceVersion precondition detects the renewal."""
@@ -258,7 +261,7 @@ def test_renewed_lock_is_not_taken_over_based_on_stale_cache(machine_harness):
     assert machine_harness.commands == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-79", "STATE-74", "FAULT-16")
 @pytest.mark.parametrize("phase", ["booting", "ready", "completed"])
 def test_claim_transition_is_retried_after_concurrent_change(machine_harness, phase):

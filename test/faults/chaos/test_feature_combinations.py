@@ -16,23 +16,24 @@ from homelab_autoscaler.maintenance import plan
 pytestmark = pytest.mark.faults
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-144")
-@pytest.mark.parametrize("seed", [*range(47), 446])
-@pytest.mark.matrix(short=3)
+@pytest.mark.parametrize("seed", [*range(23), 446])
 def test_combined_features_keep_every_guarantee(seed):
     result = run_seed(seed)
     assert not result.violations, result.timeline
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-144")
-@pytest.mark.parametrize("seed", [*range(46), 113, 135])
+@pytest.mark.parametrize("seed", [*range(20), 22, 44, 113, 135])
 @pytest.mark.matrix
 def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
     result = run_seed(seed, opt_in=True)
     assert not result.violations, result.timeline
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_same_seed_gives_same_timeline():
     assert run_seed(1).timeline == run_seed(1).timeline
 

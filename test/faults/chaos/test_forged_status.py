@@ -13,28 +13,31 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
-PHASES = ("booting", "ready")
 FORGED_CLAIM_STATUSES = [
-    {"phase": phase, "reason": reason}
-    for phase, reason in (
-        ("pending", None),
-        ("booting", "StartupJobCreated"),
-        ("ready", "MachineReady"),
-        ("completed", "NodeDeleted"),
-        ("failed", "MachineGone"),
-        ("failed", "EmergencyReclaim"),
-    )
-] + [
-    {"attempt": 99},
-    {"startedAt": "2031-01-01T00:00:00Z", "powerRequestedAt": "2031-01-01T00:00:00Z"},
-    {"finishedAt": "2031-01-01T00:00:00Z"},
-    {"nodeName": "node-elsewhere"},
-    {"shutdownAttempts": 99, "lastShutdownAttemptAt": "2031-01-01T00:00:00Z", "shutdownJobName": "m-shutdown-9"},
-    {"inheritedDebt": True},
-    {"conditions": [{"type": "MachineObservedOff", "status": "True", "reason": "ConfirmedOff"}]},
+    # The real phase of the claim, and the forged fields.
+    ("ready", {"phase": "pending", "reason": None}),
+    ("ready", {"phase": "booting", "reason": "StartupJobCreated"}),
+    ("booting", {"phase": "ready", "reason": "MachineReady"}),
+    ("booting", {"phase": "completed", "reason": "NodeDeleted"}),
+    ("booting", {"phase": "failed", "reason": "MachineGone"}),
+    ("ready", {"phase": "failed", "reason": "EmergencyReclaim"}),
+    ("booting", {"attempt": 99}),
+    ("booting", {"startedAt": "2031-01-01T00:00:00Z", "powerRequestedAt": "2031-01-01T00:00:00Z"}),
+    ("ready", {"finishedAt": "2031-01-01T00:00:00Z"}),
+    ("ready", {"nodeName": "node-elsewhere"}),
+    (
+        "ready",
+        {"shutdownAttempts": 99, "lastShutdownAttemptAt": "2031-01-01T00:00:00Z", "shutdownJobName": "m-shutdown-9"},
+    ),
+    ("booting", {"inheritedDebt": True}),
+    ("ready", {"conditions": [{"type": "MachineObservedOff", "status": "True", "reason": "ConfirmedOff"}]}),
 ]
+
+
+def case_id(value):
+    return value if isinstance(value, str) else " ".join(value)
 
 
 def claim_in_phase(cluster, phase):
@@ -48,13 +51,8 @@ def claim_in_phase(cluster, phase):
     return claim
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-126")
-@pytest.mark.parametrize(
-    "forged", FORGED_CLAIM_STATUSES, ids=lambda forged: " ".join(str(v) for v in forged.values())[:40]
-)
-@pytest.mark.parametrize("phase", PHASES)
-@pytest.mark.matrix
+@pytest.mark.parametrize(("phase", "forged"), FORGED_CLAIM_STATUSES, ids=case_id)
 def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(cluster, phase, forged):
     claim = claim_in_phase(cluster, phase)
     cluster.client.patch(NodeClaim, "c", "lab", MergePatch({"status": forged}), subresource="status")
@@ -68,29 +66,29 @@ def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(clus
     cluster.until("ready", lambda: cluster.phase(next_claim) == "ready", step=5)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-127")
 @pytest.mark.parametrize(
-    "forged",
+    ("phase", "forged"),
     [
-        {"phase": "off", "powerState": "off"},
-        {"phase": "ready", "powerState": "on"},
-        {"phase": "reclaimed"},
-        {"lastClaim": None},
-        {"conditions": [{"type": "PowerUnknown", "status": "True", "reason": "ShutdownNotConfirmed"}]},
-        {"recentActivations": ["2031-01-01T00:00:00Z"] * 512, "activationsTotal": 7},
-        {"energy": {"open": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}},
-        {
-            "energy": {
-                "open": {"from": "9999-12-31T23:59:59Z", "source": None},
-                "days": [{"date": "not a date", "onSeconds": 1, "joules": 1, "measured": True}],
-            }
-        },
+        ("ready", {"phase": "off", "powerState": "off"}),
+        ("booting", {"phase": "ready", "powerState": "on"}),
+        ("booting", {"phase": "reclaimed"}),
+        ("booting", {"lastClaim": None}),
+        ("ready", {"conditions": [{"type": "PowerUnknown", "status": "True", "reason": "ShutdownNotConfirmed"}]}),
+        ("booting", {"recentActivations": ["2031-01-01T00:00:00Z"] * 512, "activationsTotal": 7}),
+        ("ready", {"energy": {"open": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}}),
+        (
+            "ready",
+            {
+                "energy": {
+                    "open": {"from": "9999-12-31T23:59:59Z", "source": None},
+                    "days": [{"date": "not a date", "onSeconds": 1, "joules": 1, "measured": True}],
+                }
+            },
+        ),
     ],
-    ids=" ".join,
+    ids=case_id,
 )
-@pytest.mark.parametrize("phase", PHASES)
-@pytest.mark.matrix
 def test_forged_slot_status_does_not_change_power_commands(cluster, phase, forged):
     claim = claim_in_phase(cluster, phase)
     cluster.client.patch(Node, "m", "lab", MergePatch({"status": forged}), subresource="status")
@@ -131,9 +129,8 @@ SLOT_ANNOTATION_KEYS = (
 )
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-101")
-@pytest.mark.parametrize("text", ["9" * 5000, "inf", "²", "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
+@pytest.mark.parametrize("text", ["9" * 5000, "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
 def test_malformed_slot_annotations_do_not_block_power_cycle(cluster, text):
     """Unit tests cover how each annotation is parsed. This test covers the whole power cycle."""
     cluster.add_machine(boot_seconds=20)

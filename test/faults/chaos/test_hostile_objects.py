@@ -22,8 +22,8 @@ OVERSIZED_STORAGE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-103")
-@pytest.mark.matrix
 @pytest.mark.parametrize(("kind", "spec"), OVERSIZED_STORAGE.values(), ids=OVERSIZED_STORAGE)
 def test_node_is_kept_if_its_storage_cannot_be_read(cluster, kind, spec):
     cluster.add_machine(boot_seconds=3.0)
@@ -36,6 +36,7 @@ def test_node_is_kept_if_its_storage_cannot_be_read(cluster, kind, spec):
     assert "more than 512 KiB" in cluster.condition(cluster.slot(), "NodeKept").message
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-103")
 def test_unreadable_reclaim_still_blocks_the_power_off(cluster):
     cluster.add_machine(boot_seconds=3.0)
@@ -46,6 +47,7 @@ def test_unreadable_reclaim_still_blocks_the_power_off(cluster):
     assert (cluster.slot().status.phase, cluster.commands()) == ("reclaimed", ["on"])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-103")
 def test_machine_with_an_unreadable_node_can_be_reclaimed(cluster):
     cluster.add_machine(boot_seconds=3.0)

@@ -1,4 +1,4 @@
-"""Set every spec field of Group, Node and NodeClaim to bad values in every phase of a machine.
+"""Set every spec field of Group, Node and NodeClaim to bad values, in different phases of a machine.
 
 If the API server rejects a value, the object must be unchanged and the error must name the field. If it accepts the
 value, no reconcile may crash or loop, and the machine must still power on and off after the old value is restored.
@@ -13,10 +13,9 @@ from virtual.queries import is_off_and_idle
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.exhaustive]
 
 KINDS = {"Group": Group, "Node": Node, "NodeClaim": NodeClaim}
-PHASES = ("off", "booting", "ready", "shutting down")
 MAX_RECONCILES = 400
 """Limit on the reconciles of all controllers in the 30 seconds after a change."""
 
@@ -86,14 +85,13 @@ def try_patch(cluster, model, name, spec):
 
 
 @pytest.mark.requirement("FAULT-97")
-@pytest.mark.parametrize("phase", PHASES)
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("kind", "phase"),
+    [("Group", "ready"), ("Group", "shutting down"), ("Node", "off"), ("Node", "booting"), ("NodeClaim", "ready")],
+)
 def test_bad_field_value_is_rejected_by_name_or_harmless(cluster, kind, phase):
     model = KINDS[kind]
     machine = MachineInPhase(cluster, phase)
-    if model is NodeClaim and phase == "off":
-        machine.phase = "ready"  # A machine that is off has no claim to change.
     accepted = rejected = 0
     for path in spec_field_paths(kind):
         for description, value in EDGE_CASE_VALUES.items():

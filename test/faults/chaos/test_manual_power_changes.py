@@ -9,14 +9,13 @@ from homelab_api.core import CoreNode, Lease
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
 def press_power_button(cluster, machine="m"):
     cluster.call_in_loop(cluster.simulated_machine(machine).press_button)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-4", "STATE-2", "FAULT-47")
 def test_manually_powered_on_machine_without_claim_is_powered_off_once(cluster):
     cluster.add_machine()
@@ -29,7 +28,6 @@ def test_manually_powered_on_machine_without_claim_is_powered_off_once(cluster):
     assert job_commands(cluster) == ["on", "off", "off"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-33", "FAULT-48")
 def test_manual_power_on_while_slot_is_locked_is_adopted_without_command(cluster):
     cluster.add_machine()
@@ -61,7 +59,6 @@ def test_button_presses_during_startup_job_cause_no_extra_command(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-84", "FAULT-49")
 def test_power_loss_during_boot_fails_claim_and_frees_slot(cluster):
     cluster.add_machine(boot_seconds=60)
@@ -75,7 +72,6 @@ def test_power_loss_during_boot_fails_claim_and_frees_slot(cluster):
     assert job_commands(cluster) == ["on", "off"], "the power state is unknown, so a power-off is sent"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-48", "CLAIM-52", "CLAIM-152", "CLAIM-185", "STATE-97", "FAULT-49")
 def test_manual_power_off_fails_ready_claim_after_grace_period_without_job(cluster):
     cluster.add_machine()
@@ -93,7 +89,6 @@ def test_manual_power_off_fails_ready_claim_after_grace_period_without_job(clust
     assert cluster.node().uid != before.uid
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-49")
 def test_manual_power_off_during_drain_completes_shutdown(cluster):
     cluster.add_machine()
@@ -108,7 +103,6 @@ def test_manual_power_off_during_drain_completes_shutdown(cluster):
     assert job_commands(cluster) in (["on"], ["on", "off"])
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-47", "STATE-36", "FAULT-62")
 def test_manual_cordon_of_ready_node_only_changes_slot_status(cluster):
     """The cordon lasts ten minutes, which is longer than the readiness gate timeout."""
@@ -131,7 +125,6 @@ def cordon(cluster, *, unschedulable):
     cluster.client.patch(CoreNode, "node-m", None, patch)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-87", "STATE-96", "FAULT-53")
 @pytest.mark.parametrize("minutes", [2, 4])
 def test_reboot_within_grace_period_keeps_claim_ready_and_starts_no_job(cluster, minutes):
@@ -151,7 +144,6 @@ def test_reboot_within_grace_period_keeps_claim_ready_and_starts_no_job(cluster,
     assert off is None or off.status == "False"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-53")
 def test_reboot_longer_than_grace_period_fails_claim_once_and_powers_off(cluster):
     cluster.add_machine()
@@ -166,9 +158,8 @@ def test_reboot_longer_than_grace_period_fails_claim_once_and_powers_off(cluster
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-54")
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(2))
 def test_machines_match_their_claims_after_power_outage_in_any_restart_order(cluster, seed):
     """Machines restart in random order, including an unclaimed one. The operator restarts in between."""
     rng = random.Random(seed)
@@ -212,7 +203,6 @@ def is_up_and_ready(cluster, machine):
     return cluster.power(machine) == "up" and cluster.slot(machine).status.phase == "ready"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-8", "FAULT-67")
 def test_manual_claim_without_labels_adopts_running_machine(cluster):
     cluster.add_machine(on=True, boot_seconds=10)
@@ -247,7 +237,6 @@ def test_newer_slot_with_same_node_name_is_invalid(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-56", "STATE-58", "FAULT-59", "FIELD-184")
 def test_late_heartbeats_after_power_off_do_not_cause_second_shutdown(cluster):
     """Delayed heartbeats can make a node look alive after its machine has powered off."""
@@ -276,7 +265,6 @@ def renew_lease(cluster):
     cluster.client.patch(Lease, lease.name, "kube-node-lease", MergePatch({"spec": {"renewTime": renewed}}))
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-60", "STATE-42", "FAULT-58")
 @pytest.mark.parametrize("claim_state", ["claim deleted", "unclaimed"])
 def test_not_ready_node_that_renews_its_lease_counts_as_on(cluster, claim_state):

@@ -26,7 +26,7 @@ from homelab_api.core import Secret
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.provider.errors import CallError
 
-pytestmark = [pytest.mark.faults, pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 FIRST_SEED = int(os.environ.get("CHAOS_FIRST", "0"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ["CHAOS_SEEDS"])) if "CHAOS_SEEDS" in os.environ else (0, 1, 4)
@@ -83,7 +83,6 @@ def cluster():
 
 @pytest.mark.timeout(150)
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.matrix
 def test_random_chaos_leaves_no_machine_stuck_or_wrongly_powered(cluster, seed):
     rng = random.Random(seed)
     chaos = ChaosMonkey(cluster, rng, list(MACHINES))

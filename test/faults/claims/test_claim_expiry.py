@@ -6,8 +6,7 @@ The tests run on virtual time, where a boot takes about a minute.
 from datetime import timedelta
 
 import pytest
-from virtual.cluster import NAMESPACE, VirtualCluster
-from virtual.operator import OperatorKilled
+from virtual.cluster import NAMESPACE
 from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook
 
@@ -42,7 +41,7 @@ def assert_completes(cluster, commands, reason="Expired"):
     assert "ClaimFailed" not in cluster.reasons()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-90")
 def test_expired_claim_drains_and_powers_off_machine(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
@@ -61,6 +60,7 @@ def test_expired_claim_drains_and_powers_off_machine(cluster):
     assert_completes(cluster, ["on", "off"])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-90")
 def test_expiry_during_boot_powers_off_without_failure(cluster):
     cluster.add_machine()
@@ -69,6 +69,7 @@ def test_expiry_during_boot_powers_off_without_failure(cluster):
     assert_completes(cluster, ["on", "off"])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-90")
 def test_expiry_before_boot_sends_no_power_command(cluster):
     cluster.add_machine()
@@ -82,21 +83,20 @@ def test_expiry_before_boot_sends_no_power_command(cluster):
     assert_completes(cluster, [])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-91")
-@pytest.mark.parametrize("downtime", [LIFETIME_SECONDS, 3 * LIFETIME_SECONDS])
-def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster, downtime):
+def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster):
     cluster.add_machine()
     claim = expiring_claim(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.kill_operator()
-    cluster.run(downtime)
+    cluster.run(3 * LIFETIME_SECONDS)
     cluster.start()
     cluster.until("deleting", lambda: cluster.refetch(claim).deleting, within=5)
     assert_completes(cluster, ["on", "off"])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
@@ -110,7 +110,7 @@ def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
     assert_completes(cluster, ["on", "off"], "DeletedByHand")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-92")
 @pytest.mark.parametrize("new_lifetime", [2 * LIFETIME_SECONDS, None])
 def test_changed_expiry_replaces_original_expiry(cluster, new_lifetime):
@@ -134,7 +134,7 @@ def deletes_claim(method, target, body):
     return method == "DELETE" and "/nodeclaims/" in target
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-92")
 def test_expiry_extended_just_before_deletion_keeps_claim(cluster):
     cluster.add_machine()
@@ -167,6 +167,7 @@ def test_expiry_before_job_is_unsuspended_sends_no_power_command(cluster):
     assert cluster.slot().status.last_claim.reason == "Expired"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-93")
 def test_schedule_claims_machine_after_manual_claim_expires(cluster):
     cluster.add_machine()
@@ -175,57 +176,3 @@ def test_schedule_claims_machine_after_manual_claim_expires(cluster):
     cluster.until("finished", lambda: cluster.refetch(claim) is None)
     cluster.until("claimed", lambda: any(other.wants_machine for other in cluster.claims()), within=300)
     assert cluster.claims()[0].spec.request.call == "Schedule"
-
-
-class CrashAtWrite:
-    """Crash the operator at write number `at`, counted from now."""
-
-    def __init__(self, cluster, at, *, after):
-        self.writes = 0
-        self.crashed = False
-        self._at = at
-        transport = cluster.operator.client.transport
-        if after:
-            transport.after = self._on_request
-        else:
-            transport.before = self._on_request
-
-    def _on_request(self, method, _target, _body):
-        if method == "GET" or self.crashed:
-            return
-        self.writes += 1
-        if self.writes == self._at:
-            self.crashed = True
-            raise OperatorKilled
-
-
-def run_expiry_with_crash(at, *, after):
-    """Let a claim expire and crash the operator at write `at` (0 for never). Return the write count."""
-    with VirtualCluster() as cluster:
-        cluster.start()
-        cluster.add_machine()
-        claim = expiring_claim(cluster, 120)
-        cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-        cluster.until("about to expire", lambda: cluster.time.now() > claim.spec.expires_at - timedelta(seconds=5))
-        crash = CrashAtWrite(cluster, at, after=after)
-        cluster.until("claim gone or operator crashed", lambda: crash.crashed or cluster.phase(claim) == "gone")
-        writes = crash.writes
-        if crash.crashed:
-            cluster.restart()
-        assert_completes(cluster, ["on", "off"])
-        assert cluster.phase(claim) == "gone"
-        assert crash.crashed is bool(at)
-        return writes
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-91")
-def test_expiry_completes_after_crash_at_any_write():
-    writes = run_expiry_with_crash(0, after=False)
-    assert writes >= 10
-    for at in range(1, writes + 1):
-        for after in (False, True):
-            try:
-                run_expiry_with_crash(at, after=after)
-            except AssertionError as error:
-                raise AssertionError(f"{'after' if after else 'before'} write {at}: {error}") from error

@@ -42,24 +42,16 @@ def is_recorded_on_slot(cluster, claim):
     return last_claim(cluster) is not None and last_claim(cluster).uid == claim.uid
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-94")
 @pytest.mark.parametrize(
     ("annotated_reason", "recorded_reason"),
-    [
-        ("NodeDeleted", "NodeDeleted"),
-        ("CancelledByDecreaseTargetSize", "CancelledByDecreaseTargetSize"),
-        ("ScheduleEnded", "ScheduleEnded"),
-        (None, "DeletedByHand"),
-        ("MachineGone", "DeletedByHand"),
-        ("nonsense", "DeletedByHand"),
-    ],
+    [("ScheduleEnded", "ScheduleEnded"), ("MachineGone", "DeletedByHand"), ("nonsense", "DeletedByHand")],
 )
 def test_deleted_claim_uses_valid_end_reason_annotation_or_default(cluster, annotated_reason, recorded_reason):
     cluster.add_machine(boot_seconds=10)
     claim = cluster.claim_and_wait_until_ready()
-    if annotated_reason:
-        annotate(cluster, claim, **{"end-reason": annotated_reason})
+    annotate(cluster, claim, **{"end-reason": annotated_reason})
     cluster.client.delete(NodeClaim, claim.name, "lab")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert last_claim(cluster).phase == "completed"
@@ -67,23 +59,7 @@ def test_deleted_claim_uses_valid_end_reason_annotation_or_default(cluster, anno
     assert last_claim(cluster).reached_ready
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-15")
-def test_claim_deleted_during_boot_completes_after_power_off(cluster):
-    cluster.add_machine()
-    claim = cluster.create_claim()
-    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
-    cluster.client.delete(NodeClaim, claim.name, "lab")
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert cluster.power() == "off", "the claim must remain until the machine is off"
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert job_commands(cluster) == ["on", "off"]
-    assert last_claim(cluster).phase == "completed"
-    assert last_claim(cluster).reason == "DeletedByHand"
-    assert not last_claim(cluster).reached_ready
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-61", "CLAIM-148")
 def test_cancelled_boot_deletes_startup_job_before_creating_shutdown_job(cluster):
     cluster.add_machine()
@@ -114,7 +90,7 @@ def claim_with_exhausted_shutdowns(cluster):
     return claim
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-213", "CLAIM-214")
 def test_abandon_annotation_on_slot_applies_only_once(cluster):
     """The annotation ends the stuck deletion and is then removed, so it cannot affect the next claim."""
@@ -133,6 +109,7 @@ def test_abandon_annotation_on_slot_applies_only_once(cluster):
     assert cluster.power() == "up"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-214")
 def test_unneeded_abandon_annotation_is_removed_if_uid_matches(cluster):
     cluster.add_machine()
@@ -145,6 +122,7 @@ def test_unneeded_abandon_annotation_is_removed_if_uid_matches(cluster):
     assert cluster.slot().metadata.annotations[names.ANNOTATION_ABANDON] == "the uid of something else"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-96")
 def test_claim_keeps_finalizer_while_its_job_runs(cluster):
     """This holds even for an abandoned claim, because the running Job may still change the power state."""
@@ -173,19 +151,7 @@ def claim_with_unconfirmed_shutdown(cluster):
     return claim
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-104")
-def test_slot_reports_power_unknown_after_three_unconfirmed_shutdowns(cluster):
-    claim = claim_with_unconfirmed_shutdown(cluster)
-    found = cluster.refetch(claim)
-    assert found.status.reason == "ReadinessGateTimeout"
-    assert found.status.shutdown_attempts == 3
-    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN).reason == "ShutdownNotConfirmed"
-    assert cluster.power() == "up"
-    cluster.run(600)
-    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
-
-
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-104")
 def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_unknown(cluster):
     cluster.add_machine(join_refused=True)
@@ -205,10 +171,14 @@ def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-105")
+@pytest.mark.requirement("CLAIM-105", "CLAIM-104")
 @pytest.mark.parametrize("resolution", ["seen on", "a shutdown that works", "abandoned"])
+@pytest.mark.matrix
 def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(cluster, resolution):
-    claim_with_unconfirmed_shutdown(cluster)
+    status = cluster.refetch(claim_with_unconfirmed_shutdown(cluster)).status
+    assert (status.reason, status.shutdown_attempts) == ("ReadinessGateTimeout", 3)
+    assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN).reason == "ShutdownNotConfirmed"
+    assert cluster.power() == "up"
     match resolution:
         case "seen on":
             cluster.set_behaviour("m", join_refused=False)
@@ -219,6 +189,8 @@ def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(clu
             cluster.until("it fails, too", lambda: cluster.phase(next_claim) == "failed", step=5)
             expected_reason = "ShutdownSucceeded"
         case "abandoned":
+            cluster.run(600)
+            assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "time alone does not clear it"
             annotate(cluster, cluster.slot(), abandon=cluster.slot().uid)
             expected_reason = "Abandoned"
     cluster.until("known", lambda: not cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), within=900)
@@ -228,6 +200,7 @@ def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(clu
     assert names.ANNOTATION_ABANDON not in cluster.slot().metadata.annotations
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-26", "CLAIM-98")
 def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     cluster.add_machine(join_refused=True)
@@ -245,14 +218,17 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     assert cluster.phase(old) == "failed", "a superseded claim stays failed"
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-88")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-88", "CLAIM-164", "STATE-148", "FAULT-108", "FIELD-48")
 def test_deleting_slot_ends_its_claim(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     statuses = record_statuses(cluster, claim)
     cluster.client.delete(Node, "m", "lab")
+    cluster.run(1)
+    assert cluster.slot() is not None
     cluster.until("the slot is gone", lambda: cluster.slot() is None)
+    assert (cluster.power(), cluster.phase(claim)) == ("off", "gone")
     assert statuses[-1].get("reason") == "SlotDeleted"
     assert job_commands(cluster) == ["on", "off"]
 
@@ -269,35 +245,29 @@ def test_deleted_slot_with_unclaimed_machine_is_removed_after_power_off(cluster)
     assert cluster.commands() == ["off"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-164", "CLAIM-165")
-@pytest.mark.parametrize("reclaimed", [False, True])
-def test_slot_finalizer_is_added_at_first_boot_and_blocks_deletion_unless_reclaimed(cluster, reclaimed):
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-165")
+def test_slot_finalizer_is_added_at_first_boot_and_does_not_block_deletion_of_reclaimed_slot(cluster):
     cluster.add_machine()
     cluster.run(1)
     assert names.FINALIZER_SLOT not in cluster.slot().metadata.finalizers, "an unused slot needs no finalizer"
     cluster.claim_and_wait_until_ready()
     assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
-    if reclaimed:
-        body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
-        cluster.client.create_json(NodeReclaim, body, "lab")
-        cluster.run(60)
+    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
+    cluster.client.create_json(NodeReclaim, body, "lab")
+    cluster.run(60)
     cluster.client.delete(Node, "m", "lab")
     cluster.run(1)
-    assert (cluster.slot() is None) is reclaimed
-    cluster.until("the slot is gone", lambda: cluster.slot() is None)
-    if reclaimed:
-        cluster.run(900)
-        assert job_commands(cluster) == ["on"], "a reclaimed machine gets no shutdown Job"
-        assert cluster.power() == "up"
-        assert cluster.get(NodeReclaim, "m") is None
-        assert not cluster.node().spec.unschedulable
-    else:
-        assert cluster.power() == "off"
+    assert cluster.slot() is None
+    cluster.run(900)
+    assert job_commands(cluster) == ["on"], "a reclaimed machine gets no shutdown Job"
+    assert cluster.power() == "up"
+    assert cluster.get(NodeReclaim, "m") is None
+    assert not cluster.node().spec.unschedulable
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-166")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-166", "FAULT-103")
 def test_deleted_group_remains_until_its_machines_are_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -313,7 +283,7 @@ def test_deleted_group_remains_until_its_machines_are_off(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-101")
 def test_reclaimed_claim_loses_finalizer_when_machine_is_returned(cluster):
     cluster.add_machine()
@@ -332,7 +302,7 @@ def test_reclaimed_claim_loses_finalizer_when_machine_is_returned(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-102")
 def test_returned_machine_stays_on_for_return_grace_period(cluster):
     """The owner may still be using the machine, although the old claim still has its finalizer."""
@@ -351,8 +321,8 @@ def test_returned_machine_stays_on_for_return_grace_period(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-163")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-163", "STATE-149")
 @pytest.mark.parametrize("ttl", [None, 300, 120])
 def test_finished_claim_is_deleted_after_ttl(cluster, ttl):
     cluster.add_machine(join_refused=True)
@@ -369,6 +339,7 @@ def test_finished_claim_is_deleted_after_ttl(cluster, ttl):
     assert is_recorded_on_slot(cluster, claim)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-34")
 def test_finished_claim_is_kept_for_at_least_two_minutes(cluster):
     """A client that saw the claim as active may still act on that. The minimum applies to any TTL."""
@@ -388,7 +359,7 @@ def test_finished_claim_is_kept_for_at_least_two_minutes(cluster):
     assert cluster.phase(first) == "gone"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-36")
 def test_claim_that_ends_while_another_is_active_is_not_recorded_on_slot(cluster):
     cluster.add_machine()

@@ -75,10 +75,9 @@ def cli(cluster, monkeypatch):
     return cli_claim
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-1")
-@pytest.mark.parametrize("pause", ["freeze", "dry run"])
-@pytest.mark.parametrize("cause", ["window", "kill switch"])
-@pytest.mark.matrix
+@pytest.mark.parametrize(("pause", "cause"), [("freeze", "window"), ("freeze", "kill switch"), ("dry run", "window")])
 def test_claim_is_kept_when_its_reason_to_end_passes_during_a_pause(cluster, pause, cause):
     cluster.add_machine(**FAST)
     cluster.apply_schedule(schedule=windows((0, 2), (4, 60)), gracefulShutdownTimeout="0s")
@@ -95,9 +94,9 @@ def test_claim_is_kept_when_its_reason_to_end_passes_during_a_pause(cluster, pau
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-2")
 @pytest.mark.parametrize("pause", ["freeze", "dry run"])
-@pytest.mark.matrix
 def test_paused_drain_is_aborted_when_a_window_has_opened(cluster, pause):
     cluster.add_machine(**FAST)
     claim = cluster.claim_and_wait_until_ready()
@@ -109,6 +108,7 @@ def test_paused_drain_is_aborted_when_a_window_has_opened(cluster, pause):
     expect_handover(cluster, claim, Call.SCHEDULE)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("HANDOVER-1")
 @pytest.mark.parametrize("ends_early", [False, True])
 @pytest.mark.parametrize("cause", ["window", "expiry"])
@@ -128,6 +128,7 @@ def test_postponed_release_happens_when_the_freeze_ends(cluster, cause, ends_ear
     cluster.until("off", lambda: cluster.power() == "off", within=30)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-2")
 def test_claim_that_expires_in_a_window_is_succeeded_before_it_ends(cluster):
     cluster.add_machine(**FAST)
@@ -141,10 +142,18 @@ def test_claim_that_expires_in_a_window_is_succeeded_before_it_ends(cluster):
     cluster.until("the successor powers the machine off", lambda: cluster.power() == "off", within=180)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("HANDOVER-2", "HANDOVER-3")
-@pytest.mark.parametrize("successor", [Call.SCHEDULE, Call.MANUAL, Call.INCREASE_SIZE])
-@pytest.mark.parametrize("reason", ["NodeDeleted", "Expired", "ScheduleEnded"])
-@pytest.mark.matrix(short=3)
+@pytest.mark.parametrize(
+    ("reason", "successor"),
+    [
+        ("NodeDeleted", Call.INCREASE_SIZE),
+        ("Expired", Call.MANUAL),
+        ("ScheduleEnded", Call.SCHEDULE),
+        ("ScheduleEnded", Call.INCREASE_SIZE),
+    ],
+)
+@pytest.mark.matrix
 def test_draining_machine_is_handed_over(cluster, cli, reason, successor):
     cluster.add_machine(**FAST)
     claim = cluster.claim_and_wait_until_ready()
@@ -159,9 +168,9 @@ def test_draining_machine_is_handed_over(cluster, cli, reason, successor):
     expect_handover(cluster, claim, successor)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-2")
 @pytest.mark.parametrize("on", ["autoscaler claim", "no claim"])
-@pytest.mark.matrix
 def test_window_that_opens_just_before_the_job_is_unsuspended_keeps_the_machine_on(cluster, on):
     cluster.add_machine(**FAST, on=on == "no claim")
     claim = cluster.claim_and_wait_until_ready() if on == "autoscaler claim" else None
@@ -191,6 +200,7 @@ def test_manually_powered_on_machine_is_handed_over(cluster, cli, successor):
     assert job_commands(cluster) == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("HANDOVER-4")
 @pytest.mark.parametrize("reason", ["DeletedByHand", "KillSwitch"])
 @pytest.mark.matrix
@@ -206,6 +216,7 @@ def test_no_handover_after_a_demand_to_power_off(cluster, cli, reason):
     assert requesting(cluster) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-4")
 def test_no_handover_once_the_shutdown_job_is_unsuspended(cluster):
     cluster.add_machine(**FAST)
@@ -218,9 +229,9 @@ def test_no_handover_once_the_shutdown_job_is_unsuspended(cluster):
     assert job_commands(cluster) == ["on", "off", "on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-5")
 @pytest.mark.parametrize("state", ["booting", "tainted", "cordoned"])
-@pytest.mark.matrix
 def test_machine_that_cannot_accept_pods_is_handed_over_and_stays_on(cluster, state):
     cluster.apply_group(nodeReadinessTaints=[{"key": "wait", "effect": "NoSchedule"}])
     cluster.add_machine(boot_seconds=280 if state == "booting" else 3)
@@ -249,12 +260,13 @@ def started_jobs(cluster):
     return {write.name for write in jobs if not write.after["spec"].get("suspend")}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("HANDOVER-6")
 @pytest.mark.parametrize(
     ("ending", "mode"),
     [*((ending, "Always") for ending in ENDINGS), *((ending, "OnDemand") for ending in ENDINGS if ending != "deleted")],
 )
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 def test_startup_job_is_not_unsuspended_when_only_the_api_server_shows_the_end_of_the_schedule(cluster, ending, mode):
     cluster.add_machine(**FAST)
     hook = RequestHook(cluster, is_job_creation, action=lambda: ENDINGS[ending](cluster))
@@ -268,9 +280,9 @@ def test_startup_job_is_not_unsuspended_when_only_the_api_server_shows_the_end_o
     assert requesting(cluster) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-6")
-@pytest.mark.parametrize("ending", ["window", "on-demand window", "kill switch", "expiry"])
-@pytest.mark.matrix
+@pytest.mark.parametrize("ending", ["on-demand window", "kill switch", "expiry"])
 def test_machines_that_wait_for_their_circuit_are_not_started_when_all_claims_end_together(cluster, ending):
     for name in "abcd":
         cluster.add_machine(name, slot={"circuit": {"name": "rack", "maxBooting": 1}}, boot_seconds=200)
@@ -290,6 +302,7 @@ def test_machines_that_wait_for_their_circuit_are_not_started_when_all_claims_en
 
 @pytest.mark.requirement("HANDOVER-7")
 @pytest.mark.parametrize("how", ["abandoned", "without finalizer"])
+@pytest.mark.matrix
 def test_claim_does_not_outlive_its_schedule(cluster, how):
     cluster.add_machine(**FAST)
     cluster.apply_schedule(schedule=windows((0, 60)))

@@ -9,7 +9,7 @@ from virtual.cluster import run_sync
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, ClaimCondition, Node, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import Call, ClaimCondition, NodeClaim, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apimachinery import resources
 
@@ -50,6 +50,7 @@ def test_claim_deleted_before_startup_creates_no_job(cluster):
     assert cluster.commands() == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-61", "FIELD-41")
 def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
     cluster.add_machine()
@@ -63,7 +64,7 @@ def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
     assert all(job.finished for job in cluster.jobs())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-181", "STATE-102", "FAULT-63", "FIELD-43")
 @pytest.mark.parametrize("stopped", [False, True], ids=["operator running", "operator down"])
 def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(cluster, stopped):
@@ -85,7 +86,7 @@ def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(clust
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-109", "FIELD-42")
 def test_machine_is_powered_off_when_claim_finalizer_is_removed_manually(cluster):
     cluster.add_machine()
@@ -97,7 +98,7 @@ def test_machine_is_powered_off_when_claim_finalizer_is_removed_manually(cluster
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-50", "STATE-39", "FIELD-44")
 def test_claim_deletion_completes_when_machine_is_off_and_node_is_gone(cluster):
     cluster.add_machine()
@@ -113,7 +114,7 @@ def test_claim_deletion_completes_when_machine_is_off_and_node_is_gone(cluster):
     assert cluster.power() == "off"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-97", "STATE-65", "STATE-93", "STATE-137", "FAULT-46", "FIELD-45")
 def test_claim_is_kept_when_shutdown_script_succeeds_without_effect(cluster):
     cluster.add_machine()
@@ -148,21 +149,7 @@ def test_abandon_annotation_set_during_downtime_frees_claim_after_restart(cluste
     assert last.reason == "Abandoned"
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-164", "STATE-148", "FAULT-108", "FIELD-48")
-def test_deleted_slot_remains_until_machine_is_off(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.client.delete(Node, "m", "lab")
-    cluster.run(1)
-    assert cluster.slot() is not None
-    cluster.until("the slot is gone", lambda: cluster.slot() is None)
-    assert cluster.power() == "off"
-    assert cluster.phase(claim) == "gone"
-    assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-113", "FIELD-127")
 def test_deleting_nodeclaim_crd_powers_off_claimed_machines(cluster):
     cluster.add_machine("a")

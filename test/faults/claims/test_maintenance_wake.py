@@ -80,6 +80,7 @@ def cli(cluster, monkeypatch):
     return cli_claim
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-1", "MAINT-5")
 def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(cluster):
     enable(cluster, afterOff="3m")
@@ -100,8 +101,8 @@ def test_unused_machine_is_woken_after_the_off_time_and_gets_its_whole_duration(
     assert [write for write in cluster.writes(mark) if write.group == names.GROUP] == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-2")
-@pytest.mark.slow
 def test_pool_wakes_one_machine_at_a_time_longest_off_first_across_restarts(cluster):
     enable(cluster, duration="10s")
     for name, days in (("a", 15), ("b", 30), ("c", 13)):
@@ -127,6 +128,7 @@ def test_stale_cache_does_not_wake_a_second_machine(cluster):
         assert [claim.slot_name for claim in cluster.claims()] == ["a"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("MAINT-1")
 @pytest.mark.parametrize("cause", ["claim", "power button"])
 @pytest.mark.matrix
@@ -141,6 +143,7 @@ def test_any_time_in_the_cluster_postpones_the_wake(cluster, cause):
     assert cluster.power() == "off"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-3")
 def test_window_limits_the_start_but_not_the_duration(cluster):
     enable(cluster, duration="2m", timezone="Asia/Tokyo", windows=[{"from": "18:02", "to": "18:03"}])
@@ -199,9 +202,10 @@ BLOCKERS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("MAINT-4")
 @pytest.mark.parametrize("blocker", BLOCKERS)
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
     enable(cluster)
     add_overdue(cluster)
@@ -212,10 +216,9 @@ def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
     cluster.until("it is on", lambda: cluster.power() == "up", within=1000 if blocker == "reclaim" else 20, step=5)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-4")
 @pytest.mark.parametrize("phase", ["booting", "ready"])
-@pytest.mark.matrix
-@pytest.mark.slow
 def test_unclaim_is_not_undone(cluster, cli, phase):
     start_wake(cluster, phase, boot_seconds=20)
     cli.unclaim(["m"])
@@ -225,6 +228,7 @@ def test_unclaim_is_not_undone(cluster, cli, phase):
     assert (job_commands(cluster), cluster.claims(), record(cluster).failures) == (["on", "off"], [], 0)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("MAINT-4")
 def test_shed_wake_is_repeated_and_is_no_failure(cluster):
     cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})
@@ -259,10 +263,9 @@ def test_cordon_extends_the_wake_across_a_reboot(cluster, reboot_seconds):
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-6")
 @pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
-@pytest.mark.matrix
-@pytest.mark.slow
 def test_cordon_extends_the_wake_for_at_most_a_day(cluster, node_objects):
     cluster.apply_group(nodeObjects=node_objects)
     claim = start_wake(cluster)
@@ -289,10 +292,19 @@ REQUESTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("MAINT-7")
-@pytest.mark.parametrize("phase", ["booting", "ready"])
-@pytest.mark.parametrize("source", REQUESTS)
-@pytest.mark.matrix(short=2)
+@pytest.mark.parametrize(
+    ("source", "phase"),
+    [
+        ("command", "booting"),
+        ("autoscaler", "ready"),
+        ("autoscaler", "booting"),
+        ("kubectl", "ready"),
+        ("schedule", "booting"),
+    ],
+)
+@pytest.mark.matrix
 def test_request_takes_the_machine_over_without_a_power_command(cluster, cli, source, phase):
     call, request = REQUESTS[source]
     start_wake(cluster, phase, duration="1h", boot_seconds=20)
@@ -316,6 +328,7 @@ def test_wake_on_demand_keeps_a_machine_whose_pod_needs_it(cluster):
     assert "web" in [pod.name for pod in cluster.pods()]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("MAINT-8")
 def test_autoscaler_sees_a_free_slot_and_cannot_remove_the_node(cluster):
     claim = start_wake(cluster)
@@ -347,8 +360,8 @@ def test_machine_with_pods_is_left_to_a_connected_autoscaler(cluster, is_connect
         assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-9")
-@pytest.mark.slow
 def test_failed_boot_is_reported_until_a_boot_succeeds_and_delays_only_its_own_retry(cluster):
     enable(cluster, duration="10s")
     add_overdue(cluster, days=30, never_boots=True)
@@ -372,6 +385,7 @@ def test_failed_boot_is_reported_until_a_boot_succeeds_and_delays_only_its_own_r
     assert cluster.condition(cluster.slot(), "MaintenanceBootFailed") is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("MAINT-9")
 @pytest.mark.parametrize(("failures", "hours"), [(1, 12), (3, 48), (999, 336)])
 def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):
@@ -419,6 +433,7 @@ def test_dry_run_reports_no_power_on_for_a_user_who_takes_over_a_booting_machine
     assert "then continue the boot of machine m" in prediction.text
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-1")
 @pytest.mark.parametrize("value", ["[]", "{", '{"offSince":"2900-01-01T00:00:00Z","failures":-1,"failure":[]}'])
 def test_invalid_record_is_replaced_and_is_removed_with_the_setting(cluster, value):

@@ -24,6 +24,7 @@ def spec_of(cluster, claim):
     return cluster.raw(names.GROUP, "nodeclaims", claim.name)["spec"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-118")
 def test_manual_claim_gets_no_default_request_time_or_deadline(cluster):
     cluster.add_machine()
@@ -37,6 +38,7 @@ def test_manual_claim_gets_no_default_request_time_or_deadline(cluster):
     assert cluster.refetch(claim).status.attempt == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-80", "CLAIM-117")
 def test_claim_that_never_starts_fails_at_deadline_and_frees_slot(cluster):
     cluster.add_machine()
@@ -64,6 +66,7 @@ def test_claim_that_never_starts_fails_at_deadline_and_frees_slot(cluster):
     assert cluster.refetch(next_claim).status.attempt == 1, "no boot was attempted, so none counts as failed"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-119")
 def test_no_deadline_condition_clears_when_deadline_is_set_or_boot_ends(cluster):
     cluster.add_machine("a")
@@ -85,6 +88,7 @@ def test_no_deadline_condition_clears_when_deadline_is_set_or_boot_ends(cluster)
     assert cluster.refetch(ready).condition("NoDeadline").reason == "BootFinished"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-108")
 def test_spec_change_updates_observed_generation(cluster):
     cluster.add_machine(boot_seconds=10)
@@ -99,7 +103,8 @@ def test_spec_change_updates_observed_generation(cluster):
     assert cluster.slot().status.observed_generation == cluster.slot().metadata.generation == 2
 
 
-@pytest.mark.requirement("CLAIM-85")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-85", "STATE-57", "STATE-64")
 def test_boot_without_deadline_or_job_fails_as_stuck(cluster):
     """The claim has no deadline, its Job is deleted before it sends a command, and no node registers."""
     cluster.add_machine()
@@ -112,13 +117,13 @@ def test_boot_without_deadline_or_job_fails_as_stuck(cluster):
     cluster.until("ended", lambda: cluster.phase(claim) == "failed", step=5)
     assert cluster.reason(claim) == "StuckTransition"
     duration = cluster.refetch(claim).status.finished_at - started
-    assert duration >= timedelta(seconds=cluster.settings.boot_budget + cluster.settings.lock_timeout)
+    assert 1030 <= duration.total_seconds() <= 1035, "one boot window plus one lock timeout"
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["off"]
     assert cluster.slot().status.last_claim.attempt == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-87")
 def test_powered_off_machine_fails_ready_claim_after_its_provision_time(cluster):
     cluster.add_machine()
@@ -131,7 +136,7 @@ def test_powered_off_machine_fails_ready_claim_after_its_provision_time(cluster)
     assert cluster.reason(claim) == "MachineGone"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-43", "CLAIM-44")
 def test_claim_for_running_machine_waits_lock_timeout_and_gets_finalizer_before_ready(cluster):
     """The wait is needed because a power-off whose Job no longer exists may still be in progress."""
@@ -153,6 +158,9 @@ def test_claim_for_running_machine_waits_lock_timeout_and_gets_finalizer_before_
     cluster.run(5)
     assert cluster.phase(claim) == "ready"
     assert cluster.reason(claim) == "MachineAdopted"
+    status = cluster.refetch(claim).status
+    assert status.started_at == claim.metadata.creation_timestamp + timedelta(minutes=5)
+    assert status.power_requested_at is None
     assert states.index((None, True)) < states.index(("ready", True)), (
         "the finalizer is added while the claim is still pending"
     )
@@ -164,6 +172,7 @@ def has_finalizer(write):
     return names.FINALIZER_MACHINE in write.after["metadata"].get("finalizers", [])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-44")
 def test_automatic_adoption_does_not_wait_for_lock_timeout(cluster):
     cluster.apply_group(adoptRunningMachines=True)
@@ -176,7 +185,7 @@ def test_automatic_adoption_does_not_wait_for_lock_timeout(cluster):
     assert job_commands(cluster) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-72")
 @pytest.mark.parametrize("created_last", ["slot", "group", "operator"])
 def test_unused_machine_stays_on_one_minute_after_slot_group_and_operator_exist(cluster, created_last):
@@ -253,7 +262,7 @@ def test_finished_claim_with_foreign_finalizer_is_not_reconciled_repeatedly(clus
     assert cluster.operator.reconcile_counts["claim"] - reconciles < 5
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-234")
 def test_paused_slot_is_skipped_by_scale_up_but_follows_manual_claims(cluster):
     cluster.add_machine("claimed", slot={"paused": True}, boot_seconds=10)

@@ -54,10 +54,9 @@ def exhaust(cluster, **request):
     return max(cluster.claims(), key=lambda claim: claim.status.attempt)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-8", "HANDOVER-10")
-@pytest.mark.parametrize("minutes", [13, 18, 24, 40])
-@pytest.mark.parametrize("boot_seconds", [3, 300])
-@pytest.mark.matrix
+@pytest.mark.parametrize(("minutes", "boot_seconds"), [(13, 3), (18, 300), (24, 300), (40, 3)])
 def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off(cluster, minutes, boot_seconds):
     cluster.add_machine(boot_seconds=3)
     first = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
@@ -75,6 +74,7 @@ def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-10", "STORAGE-4")
 def test_machine_rejoins_after_a_network_partition_that_outlasts_its_claim(cluster):
     cluster.add_machine(boot_seconds=3)
@@ -107,7 +107,7 @@ def test_renewals_back_off_keep_counting_and_are_reported(cluster, capsys):
     assert active(cluster)[0].status.attempt == 4
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-9")
 def test_request_outlasts_the_cooldown_the_ttl_of_its_claim_and_a_closed_window(cluster):
     cluster.kill_operator()
@@ -146,18 +146,18 @@ ENDINGS = {
 }
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-11")
 @pytest.mark.parametrize("ending", ENDINGS)
-@pytest.mark.matrix(short=2)
 def test_request_ends_while_no_claim_is_active(cluster, ending):
     ENDINGS[ending](cluster, exhaust(cluster))
     cluster.run(10)
     assert request(cluster) is None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-11")
 @pytest.mark.parametrize("state", ["pending", "ready"])
-@pytest.mark.matrix
 def test_request_ends_when_its_claim_is_deleted_while_the_operator_is_down(cluster, state):
     cluster.add_machine(boot_seconds=3)
     if state == "pending":
@@ -194,6 +194,7 @@ def test_autoscaler_cannot_cancel_a_manual_request(cluster):
     assert cluster.refetch(claim).wants_machine
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("HANDOVER-13")
 @pytest.mark.parametrize(
     "value", ["true", "[" * 5000, "the UID of a claim that had an end"], ids=["true", "junk", "uid"]

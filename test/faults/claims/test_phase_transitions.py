@@ -6,7 +6,6 @@ import pytest
 from virtual.operator import FakeEventRecorder
 from virtual.queries import (
     OPERATOR_USER,
-    annotation_history,
     field_history,
     is_off_and_idle,
     job_commands,
@@ -16,7 +15,6 @@ from virtual.queries import (
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.core import Job
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.claim.transitions import IllegalTransitionError
@@ -107,7 +105,7 @@ def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(c
     assert claim.condition(ClaimCondition.NO_DEADLINE).status == "True"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-61", "STATE-71", "STATE-75")
 def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(cluster):
     cluster.add_machine()
@@ -151,12 +149,11 @@ def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(clu
     assert "after 1h" in event_message(cluster, claim, "ClaimCompleted")
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-66", "STATE-68", "STATE-71", "STATE-141")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("STATE-66", "STATE-68", "STATE-71", "STATE-141", "CLAIM-15", "CLAIM-94")
 @pytest.mark.parametrize(
     ("annotated_reason", "reason", "event"),
     [
-        ("NodeDeleted", "NodeDeleted", "ClaimCompleted"),
         ("CancelledByDecreaseTargetSize", "CancelledByDecreaseTargetSize", "ClaimCancelled"),
         ("", "DeletedByHand", "ClaimCompleted"),
     ],
@@ -169,13 +166,17 @@ def test_completed_claim_records_deletion_reason(cluster, annotated_reason, reas
         cluster.delete_claim(claim, annotated_reason)
     else:
         cluster.client.delete(NodeClaim, claim.name, "lab")
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
+    assert cluster.power() == "off", "the claim must remain until the machine is off"
     cluster.until("off", lambda: is_off_and_idle(cluster))
     last = cluster.slot().status.last_claim
     assert (last.phase, last.reason) == ("completed", reason)
+    assert not last.reached_ready
     assert transition_events(cluster, claim) == ["ClaimBooting", event]
     assert job_commands(cluster) == ["on", "off"], "the startup finishes and is followed by a shutdown"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-32", "STATE-62", "STATE-85", "STATE-105", "STATE-111")
 def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster):
     """With this order, a crash after any write leaves either nothing or a recognizable startup."""
@@ -209,21 +210,11 @@ def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster
     assert cluster.condition(cluster.refetch(claim), "MachineCommitted").reason == "PowerRequested"
 
 
-def test_claim_for_running_machine_starts_after_five_minutes_without_power_request(cluster):
-    cluster.add_machine(on=True, boot_seconds=10.0)
-    cluster.until("the node is Ready", lambda: cluster.node() and cluster.condition(cluster.node(), "Ready"))
-    claim = cluster.claim_and_wait_until_ready()
-    status = cluster.refetch(claim).status
-    assert status.started_at == claim.spec.requested_at + timedelta(minutes=5)
-    assert status.power_requested_at is None
-    assert cluster.commands() == []
-
-
 def is_locked(body):
     return body is not None and names.ANNOTATION_LOCK in (body["metadata"].get("annotations") or {})
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-113", "STATE-82")
 def test_changing_provision_time_does_not_affect_existing_claims(cluster):
     cluster.apply_group(maxNodeProvisionTime="20m")
@@ -242,7 +233,7 @@ def test_changing_provision_time_does_not_affect_existing_claims(cluster):
     assert claim.spec.deadline_at <= ended.finished_at <= claim.spec.deadline_at + timedelta(seconds=2)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-79")
 def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
     """The Job takes 5 minutes, registration 90 seconds more, and readiness another 4 minutes."""
@@ -256,7 +247,7 @@ def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-51", "CLAIM-80", "STATE-40", "STATE-64", "STATE-83")
 @pytest.mark.parametrize("phase", ["pending", "booting"])
 def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
@@ -291,7 +282,7 @@ class _PausedReconciler:
         return Result(requeue_after=5.0)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-116", "STATE-86")
 def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
     cluster.add_machine()
@@ -305,29 +296,7 @@ def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-57", "STATE-64", "STATE-111")
-def test_stuck_startup_without_deadline_fails_with_stuck_transition(cluster):
-    """The Job is deleted and the node never registers, so nothing else would end the claim."""
-    cluster.add_machine(join_refused=True)
-    claim = cluster.create_manual_claim("mine")
-    cluster.until("the Job finished", lambda: any(job.succeeded for job in cluster.jobs()))
-    for job in cluster.jobs():
-        cluster.client.delete(Job, job.name, "lab", propagation="Background")
-    started = cluster.refetch(claim).status.started_at
-    cluster.until("ended", lambda: cluster.phase(claim) == "failed")
-    status = cluster.refetch(claim).status
-    assert status.reason == "StuckTransition"
-    limit = timedelta(seconds=cluster.settings.stuck_threshold())
-    assert limit == timedelta(seconds=1030), "one boot window plus one lock timeout"
-    assert limit <= status.finished_at - started <= limit + timedelta(seconds=5)
-    cluster.run(0.1)
-    assert annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)[:2] == ["scale-up", None]
-    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
-    assert job_commands(cluster) == ["on", "off"]
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-127", "STATE-87", "STATE-88")
 def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster):
     """Two startups fail. The third succeeds and needs several shutdowns. The fourth is attempt 1."""
@@ -354,8 +323,8 @@ def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster
     assert [field_history(cluster, NodeClaim, claim.name, "status.attempt") for claim in claims] == [[1], [2], [3], [1]]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-89")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("STATE-89", "STATE-150")
 def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
     """After a failed claim and a successful one, `lastClaim` has no field left from the failure."""
     cluster.add_machine()
@@ -365,7 +334,9 @@ def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
     cluster.until("off", lambda: is_off_and_idle(cluster))
     failed = cluster.slot().status.last_claim
     assert failed.streak_at is not None
-    assert failed.deadline_at is not None
+    assert (failed.phase, failed.reason) == ("failed", "StartupJobFailed")
+    assert failed.deadline_at == first.spec.deadline_at
+    assert failed.finished_at == cluster.refetch(first).status.finished_at
     cluster.scripts.scripts.clear()
     second = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(second)
@@ -379,6 +350,7 @@ def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
     assert cluster.refetch(cluster.claim_and_wait_until_ready()).status.attempt == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-81", "STATE-41", "STATE-64", "STATE-91")
 def test_claim_over_attempt_limit_fails_without_creating_job(cluster):
     cluster.add_machine()

@@ -15,6 +15,7 @@ def create(cluster, **spec):
     return cluster.client.create_json(NodeClaim, homelab.claim(**spec), "lab")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-243")
 def test_manual_claim_with_increase_size_boots_and_can_be_scaled_down(cluster):
     cluster.add_machine(boot_seconds=5)
@@ -50,6 +51,7 @@ def test_claims_of_cluster_autoscaler_record_requester_and_delta(cluster):
         ({"slotRef": {"name": "m", "apiVersion": "v1"}}, 'spec.slotRef.apiVersion: "v1"'),
     ],
 )
+@pytest.mark.matrix
 def test_claim_that_does_not_request_this_machine_fails_without_powering_on(cluster, spec, message):
     cluster.add_machine()
     claim = create(cluster, **spec)
@@ -59,6 +61,7 @@ def test_claim_that_does_not_request_this_machine_fails_without_powering_on(clus
     assert cluster.commands() == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-241")
 @pytest.mark.parametrize(
     ("call", "reason"), [("DeleteNodes", "NodeDeleted"), ("DecreaseTargetSize", "CancelledByDecreaseTargetSize")]

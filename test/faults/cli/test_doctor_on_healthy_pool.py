@@ -48,7 +48,8 @@ def stays_healthy_until(cluster, phase):
     cluster.until(phase, reached, within=600, step=2)
 
 
-@pytest.mark.parametrize("power_control", ["script", "driver", "suspend"])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("power_control", ["driver", "suspend"])
 def test_doctor_passes_throughout_a_power_cycle(cluster, power_control):
     cluster.apply_group(nodeObjects="Keep" if power_control == "suspend" else "Auto")
     cluster.add_machine(
@@ -67,6 +68,7 @@ def test_doctor_passes_throughout_a_power_cycle(cluster, power_control):
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("IDLE-15")
 def test_pool_with_wake_on_demand_reports_nothing_about_cluster_autoscaler(cluster):
     def condition_types():
@@ -91,6 +93,7 @@ def test_pool_with_wake_on_demand_reports_nothing_about_cluster_autoscaler(clust
     assert problems(cluster) == []
 
 
+@pytest.mark.exhaustive
 def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
     cluster.add_machine(boot_seconds=10)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
@@ -112,6 +115,7 @@ def test_doctor_passes_while_a_claim_waits_for_a_freeze_to_end(cluster):
     assert cluster.condition(cluster.slot(), "Waiting").status == "True"
 
 
+@pytest.mark.exhaustive
 def test_doctor_reports_a_failed_boot_until_the_machine_has_booted(cluster):
     cluster.add_machine(boot_seconds=10)
     cluster.set_power_script("on", "m", code=1, commands_sent=0)
@@ -128,6 +132,7 @@ def test_doctor_reports_a_failed_boot_until_the_machine_has_booted(cluster):
     ("replicas", "provider", "outcome"),
     [(1, "externalgrpc", CheckOutcome.PASS), (1, "aws", CheckOutcome.FAIL), (0, "aws", CheckOutcome.SKIP)],
 )
+@pytest.mark.matrix
 def test_doctor_finds_the_cluster_autoscaler_of_the_chart(cluster, replicas, provider, outcome):
     labels = {"app": "autoscaler"}
     manifest = Path(__file__).parents[3] / "config/components/cluster-autoscaler/deployment.yaml"

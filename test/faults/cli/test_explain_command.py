@@ -39,6 +39,7 @@ def patch_node(cluster, patch):
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(patch))
 
 
+@pytest.mark.exhaustive
 def test_output_starts_with_the_answer_and_shows_internals_only_if_verbose(cluster, explain):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     expected = (
@@ -57,6 +58,7 @@ def test_output_starts_with_the_answer_and_shows_internals_only_if_verbose(clust
     assert "Rule:" in details
 
 
+@pytest.mark.slow
 def test_several_machines_are_listed_under_items(cluster, explain):
     cluster.add_machine("other")
     cluster.claim_and_wait_until_ready()
@@ -98,6 +100,7 @@ def leave_pool(cluster, _claim):
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "x"}}}))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("change", "status", "cause", "command"),
     [
@@ -125,6 +128,7 @@ def test_status_is_current_while_the_operator_is_not_running(cluster, explain):
     assert explain("m").startswith("m is waiting to be powered on because Cluster Autoscaler requested it.")
 
 
+@pytest.mark.slow
 def test_claim_that_waits_for_a_cordoned_node_shows_the_fix_and_no_deadline(cluster, explain):
     cluster.add_machine("up", on=True, create_slot=False, boot_seconds=5.0)
     cluster.run(60)
@@ -138,6 +142,7 @@ def test_claim_that_waits_for_a_cordoned_node_shows_the_fix_and_no_deadline(clus
     assert explanation["actions"][0]["command"] == "kubectl uncordon node-up --context=lab"
 
 
+@pytest.mark.exhaustive
 def test_advice_follows_from_a_shutdown_job_that_cannot_start(cluster, explain):
     claim = cluster.claim_and_wait_until_ready()
     cluster.set_power_script("off", "m", image_missing=True)
@@ -149,7 +154,9 @@ def test_advice_follows_from_a_shutdown_job_that_cannot_start(cluster, explain):
     assert "describe pods -l job-name=m-shutdown-1" in output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("blocker", ["freeze", "control plane"])
+@pytest.mark.matrix
 def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain, blocker):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
     assert "The claim expires, and the machine is drained" in " ".join(explain("m").split())
@@ -160,6 +167,7 @@ def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain,
     assert "The claim expires. The machine stays on" in " ".join(explain("m").split())
 
 
+@pytest.mark.slow
 def test_expiry_announces_no_shutdown_inside_a_window_of_the_schedule(cluster, explain):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "11:00"}]})
@@ -168,6 +176,7 @@ def test_expiry_announces_no_shutdown_inside_a_window_of_the_schedule(cluster, e
     assert "The claim expires, and the machine is drained" in explain("m")
 
 
+@pytest.mark.exhaustive
 def test_expiry_announces_the_shutdown_although_keep_for_was_raised(cluster, explain):
     cluster.apply_group(manualPowerOn={"keepFor": "10m"})
     cluster.press_power_button()
@@ -191,6 +200,7 @@ def test_claim_that_waits_for_a_reboot_announces_no_power_on(cluster, explain):
     assert explanation["next"] == "It becomes Ready as soon as its node can accept pods."
 
 
+@pytest.mark.slow
 def test_machine_that_is_off_and_not_offered_because_of_a_cordon_shows_the_fix(cluster, explain):
     cluster.apply_group(nodeObjects="Keep")
     claim = cluster.claim_and_wait_until_ready()

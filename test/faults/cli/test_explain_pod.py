@@ -47,6 +47,7 @@ def test_pod_is_followed_from_the_wake_until_it_runs(cluster, cli):
     assert explanation["actions"][0]["command"] == "homelab-autoscaler explain m"
 
 
+@pytest.mark.slow
 def test_machine_that_anti_affinity_excludes_has_a_reason_and_a_fix(cluster, cli):
     for name in ("first", "second"):
         body = {"metadata": {"name": name, "labels": {"app": "web"}}, "spec": LARGE | anti_affinity()}
@@ -55,7 +56,7 @@ def test_machine_that_anti_affinity_excludes_has_a_reason_and_a_fix(cluster, cli
     assert "m is excluded by pod anti-affinity on kubernetes.io/hostname. Add a" in cli("explain", "pod/second")
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pool", "pod", "reason", "fix"),
     [
@@ -101,6 +102,7 @@ def test_frozen_pool_is_explained_and_the_pod_is_counted(cluster, cli):
     assert "Pending pods that no machine can take: 1" in cli("status")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("trigger", "expected"),
     [(Trigger(namespaces=("lab",)), 'namespace "media" may not'), (Trigger(priority_cutoff=5), "below the cutoff 5")],

@@ -92,6 +92,7 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
     assert "spec.watts.standby of the slot to 3" in output
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("STORAGE-10")
 @pytest.mark.parametrize(("finalizers", "outcome"), [([], "deleted"), (["topolvm.io/node"], "kept")])
@@ -121,6 +122,7 @@ def test_interrupted_command_restores_machine_without_waiting_for_expiry(adopted
     )
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("initial_power", ["on", "off"])
 def test_operator_restores_power_state_when_cli_loses_connection(cluster, initial_power):
     cluster.add_machine()
@@ -161,6 +163,7 @@ def test_failed_shutdown_job_is_reported_before_it_is_retried(adopted_cluster):
     assert len([run for run in adopted_cluster.scripts.runs if run[0] == "off"]) == 1
 
 
+@pytest.mark.exhaustive
 def test_progress_is_printed_while_a_job_cannot_start(adopted_cluster, capsys):
     adopted_cluster.set_power_script("off", "m", image_missing=True)
     with pytest.raises(CommandError, match="ImagePullBackOff"):
@@ -208,6 +211,7 @@ BLOCKERS = {
 """Maps a part of the expected error to the change that causes it."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expected_error", BLOCKERS)
 def test_failed_precondition_is_reported_and_nothing_is_written(adopted_cluster, expected_error):
     adopted_cluster.create_pod("free-to-go")

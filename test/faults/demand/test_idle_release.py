@@ -87,6 +87,7 @@ def is_cordon(method, target, body):
     return method == "PATCH" and target.startswith("/api/v1/nodes/") and b'"unschedulable":true' in body
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-1", "IDLE-3")
 def test_machine_powers_off_after_its_last_pod_without_periodic_writes(cluster):
     claim = boot(cluster, "m")
@@ -106,6 +107,7 @@ def test_machine_powers_off_after_its_last_pod_without_periodic_writes(cluster):
     assert (cluster.slot().status.last_claim.reason, cluster.commands()) == ("Idle", ["on", "off"])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-4")
 def test_pod_that_runs_between_two_plans_restarts_the_timeout(cluster):
     boot(cluster, "m")
@@ -116,6 +118,7 @@ def test_pod_that_runs_between_two_plans_restarts_the_timeout(cluster):
     expect_release_after(cluster, TIMEOUT)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("IDLE-4")
 def test_pod_that_finished_while_the_operator_was_down_restarts_the_timeout_from_its_end(cluster):
     boot(cluster, "m")
@@ -130,6 +133,7 @@ def test_pod_that_finished_while_the_operator_was_down_restarts_the_timeout_from
     expect_release_after(cluster, TIMEOUT - 40)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-4")
 def test_small_jobs_delay_the_release_without_restarting_the_timeout(cluster):
     def run_job(name, seconds):
@@ -148,6 +152,7 @@ def test_small_jobs_delay_the_release_without_restarting_the_timeout(cluster):
     assert [cluster.get(Job, name).status.succeeded for name in ("first", "second")] == [1, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("IDLE-18")
 def test_ignored_pod_neither_keeps_nor_wakes_the_machine(cluster):
     cluster.apply_group(wakeOnDemand={"ignorePods": [{"labelSelector": {"matchLabels": {"app": "web"}}}]})
@@ -159,6 +164,7 @@ def test_ignored_pod_neither_keeps_nor_wakes_the_machine(cluster):
 
 @pytest.mark.requirement("IDLE-18")
 @pytest.mark.parametrize("has_pdb", [False, True])
+@pytest.mark.matrix
 def test_ignored_pod_that_comes_back_during_the_drain_keeps_the_machine_only_with_a_pdb(cluster, has_pdb):
     cluster.apply_group(wakeOnDemand={"ignorePods": [{"namespace": NAMESPACE}]})
     boot(cluster, "m")
@@ -208,6 +214,7 @@ def test_release_is_given_up_while_longhorn_keeps_its_pdb(cluster, end, on_timeo
     assert (list(workloads(cluster)), cluster.commands(), is_cordoned(cluster)) == (["manager"], ["on"], False)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-19")
 def test_machine_powers_off_once_longhorn_removes_its_pdb(cluster):
     boot(cluster, "m")
@@ -232,6 +239,7 @@ def test_release_is_given_up_if_an_eviction_is_denied(cluster):
     assert not is_cordoned(cluster)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-2")
 def test_pod_moves_once_another_node_has_room(cluster):
     claim = boot(cluster, "m")
@@ -242,9 +250,9 @@ def test_pod_moves_once_another_node_has_room(cluster):
     assert (nodes_in_use(cluster), requested(cluster)) == (["node-other"], {"other": Call.MANUAL})
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-2")
 @pytest.mark.parametrize("allowed", [0, 1])
-@pytest.mark.slow
 def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
     claim = boot(cluster, "m")
     deploy(cluster)
@@ -257,8 +265,8 @@ def test_pod_moves_only_if_its_pdb_allows_it(cluster, allowed):
     )
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-9")
-@pytest.mark.slow
 def test_workload_that_comes_back_is_not_evicted_again(cluster):
     boot(cluster, "m")
     boot(cluster, "other", call=Call.MANUAL)
@@ -271,6 +279,7 @@ def test_workload_that_comes_back_is_not_evicted_again(cluster):
     assert (list(workloads(cluster)), cluster.commands()) == ([second], ["on"])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("IDLE-7")
 @pytest.mark.parametrize("moment", ["release", "cordon"])
 @pytest.mark.parametrize("watch", ["current", pytest.param("stalled", marks=pytest.mark.slow)])
@@ -293,8 +302,8 @@ def test_pod_that_arrives_just_before_the_drain_keeps_the_machine(cluster, monke
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-7")
-@pytest.mark.slow
 def test_pod_that_the_cache_does_not_show_prevents_the_release(cluster, monkeypatch):
     claim = boot(cluster, "m")
     for running in cluster.operator.cache.watches:
@@ -304,6 +313,7 @@ def test_pod_that_the_cache_does_not_show_prevents_the_release(cluster, monkeypa
     assert cluster.refetch(claim).wants_machine
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-8")
 def test_busy_machine_is_handed_over_when_a_manual_claim_expires(cluster):
     boot(cluster, "m", call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=60))
@@ -312,9 +322,9 @@ def test_busy_machine_is_handed_over_when_a_manual_claim_expires(cluster):
     assert (requested(cluster), list(workloads(cluster))) == ({"m": Call.WAKE_ON_DEMAND}, ["task"])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-8")
 @pytest.mark.parametrize("cause", ["user", "window"])
-@pytest.mark.slow
 def test_busy_machine_is_not_handed_over_against_a_user_or_a_schedule(cluster, cause):
     claim = boot(cluster, "m")
     cluster.create_pod("task")
@@ -326,12 +336,12 @@ def test_busy_machine_is_not_handed_over_against_a_user_or_a_schedule(cluster, c
     assert requested(cluster) == {}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-5")
 @pytest.mark.parametrize(
     ("pods", "kept"),
     [("All", {"manual"}), ("Pinned", {"manual", "adopted", "autoscaler"})],
 )
-@pytest.mark.slow
 def test_only_the_claims_that_belong_to_wake_on_demand_are_released(cluster, pods, kept):
     cluster.apply_group(wakeOnDemand={"pods": pods}, adoptRunningMachines=True)
     cluster.add_machine("adopted", on=True, boot_seconds=3)
@@ -342,6 +352,7 @@ def test_only_the_claims_that_belong_to_wake_on_demand_are_released(cluster, pod
     assert set(requested(cluster)) == kept
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("IDLE-6")
 def test_machines_are_released_one_at_a_time_down_to_min_size(cluster):
     def draining():
@@ -361,8 +372,8 @@ def test_machines_are_released_one_at_a_time_down_to_min_size(cluster):
     assert "spec.minSize of pool pool is 1" in idle_message(cluster, last)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-6")
-@pytest.mark.slow
 def test_stuck_drain_delays_the_next_release_only_for_a_while(cluster):
     boot(cluster, "a")
     second = boot(cluster, "m")
@@ -374,8 +385,8 @@ def test_stuck_drain_delays_the_next_release_only_for_a_while(cluster):
     assert cluster.commands("a") == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-10")
-@pytest.mark.slow
 def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
     claim = boot(cluster, "m")
     annotate_node(cluster, "true")
@@ -385,8 +396,8 @@ def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
     assert requested(cluster) == {}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-10")
-@pytest.mark.slow
 def test_freeze_postpones_the_release_until_its_end(cluster):
     boot(cluster, "m")
     until = cluster.time.now() + timedelta(seconds=2 * TIMEOUT)
@@ -394,6 +405,7 @@ def test_freeze_postpones_the_release_until_its_end(cluster):
     expect_release_after(cluster, 2 * TIMEOUT)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-11")
 def test_scale_down_disabled_follows_the_mode_and_does_not_prevent_the_release(cluster):
     def is_disabled_with(pods):
@@ -406,8 +418,8 @@ def test_scale_down_disabled_follows_the_mode_and_does_not_prevent_the_release(c
     expect_release_after(cluster, TIMEOUT - 14)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-12")
-@pytest.mark.slow
 def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cluster):
     claim = boot(cluster, "m")
     cluster.create_pod("task")
@@ -419,6 +431,7 @@ def test_claim_outlives_the_removal_of_wake_on_demand_only_while_it_is_needed(cl
     expect_release_after(cluster, 600)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("IDLE-3")
 @pytest.mark.parametrize("meanwhile", [{"pods": "Pinned"}, pytest.param(None, marks=pytest.mark.slow)])
 def test_timer_starts_again_when_a_claim_returns_to_wake_on_demand(cluster, meanwhile):
@@ -440,6 +453,7 @@ def test_machine_stays_on_while_pods_cannot_be_read(cluster):
     expect_kept(cluster, claim, "cannot read the pods")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("IDLE-14")
 def test_dry_run_announces_the_release_and_changes_no_claim(cluster):
     claim = boot(cluster, "m")

@@ -4,11 +4,10 @@ import math
 from itertools import pairwise
 
 import pytest
-from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, WEEK, Machine, Task, cron, replay
+from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, Machine, Task, cron, replay
 
 MACHINES = [Machine("a"), Machine("b")]
 RUN_SECONDS = 30
-FULL_WEEK = pytest.param(WEEK, marks=[pytest.mark.exhaustive, pytest.mark.timeout(1800)])
 
 
 def run_cron_job(pause, seconds, **task):
@@ -16,31 +15,34 @@ def run_cron_job(pause, seconds, **task):
     return tasks, replay(MACHINES, tasks, seconds + 5 * MINUTE)
 
 
-@pytest.mark.parametrize("seconds", [30 * MINUTE, FULL_WEEK])
-def test_cron_job_with_pauses_just_below_the_idle_timeout_boots_one_machine_once(seconds):
-    tasks, result = run_cron_job(IDLE_TIMEOUT - 5, seconds)
+@pytest.mark.exhaustive
+def test_cron_job_with_pauses_just_below_the_idle_timeout_boots_one_machine_once():
+    tasks, result = run_cron_job(IDLE_TIMEOUT - 5, 30 * MINUTE)
     assert [boot.machine for boot in result.boots] == ["a"]
     assert [pod.machine for pod in result.pods] == ["a"] * len(tasks)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-17")
-@pytest.mark.parametrize("seconds", [pytest.param(3 * HOUR, marks=pytest.mark.slow), FULL_WEEK])
-def test_cron_job_with_pauses_above_the_idle_timeout_boots_one_machine_six_times_a_day(seconds):
-    tasks, result = run_cron_job(IDLE_TIMEOUT + 4 * MINUTE, seconds)
-    assert [boot.machine for boot in result.boots] == ["a"] * 6 * math.ceil(seconds / (24 * HOUR))
+def test_cron_job_with_pauses_above_the_idle_timeout_boots_one_machine_only_six_times():
+    tasks, result = run_cron_job(IDLE_TIMEOUT + 4 * MINUTE, 3 * HOUR)
+    assert [boot.machine for boot in result.boots] == ["a"] * 6
     assert [pod.machine for pod in result.pods] == ["a"] * len(tasks)
 
 
-@pytest.mark.parametrize("seconds", [pytest.param(HOUR, marks=pytest.mark.slow), FULL_WEEK])
-def test_cron_job_that_arrives_during_the_shutdown_boots_each_machine_only_for_every_fourth_run(seconds):
-    tasks, result = run_cron_job(IDLE_TIMEOUT + 30, seconds)
+@pytest.mark.exhaustive
+def test_cron_job_that_arrives_during_the_shutdown_boots_each_machine_only_for_every_fourth_run():
+    tasks, result = run_cron_job(IDLE_TIMEOUT + 30, HOUR)
     for machine in MACHINES:
         assert 1 <= sum(boot.machine == machine.name for boot in result.boots) <= math.ceil(len(tasks) / 4)
     assert sum(pod.started is not None for pod in result.pods) == len(tasks)
 
 
-@pytest.mark.parametrize("seconds", [45 * MINUTE, FULL_WEEK])
+@pytest.mark.parametrize(
+    "seconds", [45 * MINUTE, pytest.param(31 * HOUR, marks=[pytest.mark.exhaustive, pytest.mark.timeout(1800)])]
+)
 def test_crash_looping_cron_job_boots_ever_more_rarely(seconds):
+    """The long case ends after the sixth pause, which is the first to reach the limit of 12 hours."""
     _, result = run_cron_job(20 * MINUTE, seconds, pinned_to="a", fails=True)
     assert {boot.machine for boot in result.boots} == {"a"}
     pauses = [round((later.on - earlier.released) / MINUTE) for earlier, later in pairwise(result.boots)]

@@ -62,6 +62,7 @@ def backoffs(cluster):
     return WakeRecord.read(cluster.slot()).active(cluster.time.now())
 
 
+@pytest.mark.exhaustive
 def test_pod_wakes_cheapest_machine_of_all_pools_once(cluster):
     add_pool(cluster, "b")
     add_pool(cluster, "a", group="other")
@@ -75,6 +76,7 @@ def test_pod_wakes_cheapest_machine_of_all_pools_once(cluster):
     assert pod_events(cluster) == [("WakingMachine", "waking machine a for this pod")]
 
 
+@pytest.mark.exhaustive
 def test_booting_machine_is_filled_before_another_is_woken_up_to_max_size(cluster):
     add_pool(cluster, "abc", maxSize=2)
     for number, expected in enumerate([["a"], ["a"], ["a", "b"], ["a", "b"], ["a", "b"]]):
@@ -84,6 +86,7 @@ def test_booting_machine_is_filled_before_another_is_woken_up_to_max_size(cluste
     assert "maxSize" in pod_events(cluster, "p4")[0][1]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIT-9")
 def test_runners_with_anti_affinity_all_start_after_one_boot(cluster):
     add_pool(cluster, "abcd")
@@ -97,6 +100,7 @@ def test_runners_with_anti_affinity_all_start_after_one_boot(cluster):
     assert [cluster.commands(name) for name in "abcd"] == [["on"], ["on"], ["on"], []]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIT-9")
 def test_machine_is_woken_soon_after_the_repelling_pod_in_its_zone_is_gone(cluster):
     add_pool(cluster, "ab", nodeLabels={"zone": "attic"})
@@ -121,6 +125,7 @@ def test_pod_that_fits_nowhere_gets_one_event_across_restarts(cluster):
     assert cluster.get(Group, "pool").status.wake_on_demand.unserved_pods == 1
 
 
+@pytest.mark.slow
 def test_pods_outside_the_trigger_wake_nothing(cluster):
     cluster.assembly = replace(cluster.assembly, wake_trigger=Trigger((NAMESPACE,)))
     cluster.restart()
@@ -156,6 +161,7 @@ def test_min_size_is_restored_after_a_reclaim(cluster):
     assert requested(cluster) == ["b"]
 
 
+@pytest.mark.slow
 def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluster):
     add_pool(cluster)
     cluster.apply_schedule(mode="OnDemand")
@@ -179,6 +185,7 @@ def test_pod_does_not_wait_for_a_claim_that_a_freeze_keeps_from_starting(cluster
     assert requested(cluster) == ["a", "b"]
 
 
+@pytest.mark.exhaustive
 def test_pod_with_the_longest_name_wakes_a_machine(cluster):
     add_pool(cluster)
     add_pod(cluster, "p" * 253)
@@ -194,6 +201,7 @@ def test_failed_boot_moves_on_to_another_machine(cluster):
     assert requested(cluster) == ["b"]
 
 
+@pytest.mark.slow
 def test_claim_is_cancelled_if_pod_disappears_before_the_startup(cluster):
     add_pool(cluster, "ab", bootSpacing="5m")
     add_pod(cluster, "first", cpu="4")
@@ -255,6 +263,7 @@ def test_denied_watch_is_reported_and_wakes_nothing_until_it_works(cluster):
     assert cluster.condition(cluster.get(Group, "pool"), "WakeOnDemandReady")
 
 
+@pytest.mark.slow
 def test_wrong_guess_backs_off_exponentially_across_restarts_and_pod_names(cluster):
     add_pool(cluster)
     delays = []
@@ -278,6 +287,7 @@ def test_wrong_guess_backs_off_exponentially_across_restarts_and_pod_names(clust
 
 
 @pytest.mark.parametrize(("exit_code", "is_backed_off"), [("1", True), ("0", False)])
+@pytest.mark.matrix
 def test_only_a_pod_that_fails_starts_a_backoff(cluster, exit_code, is_backed_off):
     add_pool(cluster)
     add_pod(cluster, restartPolicy="Never", metadata={"annotations": {RUN_SECONDS: "5", EXIT_CODE: exit_code}})
@@ -286,6 +296,7 @@ def test_only_a_pod_that_fails_starts_a_backoff(cluster, exit_code, is_backed_of
     assert bool(backoffs(cluster)) == is_backed_off
 
 
+@pytest.mark.exhaustive
 def test_changing_templates_back_off_their_namespace_and_no_other(cluster):
     add_pool(cluster)
     for number in itertools.count():

@@ -79,14 +79,15 @@ def set_kill_switch(cluster):
     cluster.apply_schedule(killSwitch=True)
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.requirement("DRAIN-7")
-@pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize(
-    ("command", "change"),
+    ("command", "change", "restarts"),
     [
-        *(("off", change) for change in (claim_again, open_window, protect, freeze, reclaim)),
-        *(("on", change) for change in (release, set_kill_switch, freeze, reclaim)),
+        *(("off", change, False) for change in (claim_again, open_window, protect, freeze, reclaim)),
+        *(("on", change, False) for change in (release, set_kill_switch, freeze, reclaim)),
+        ("off", claim_again, True),
+        ("on", release, True),
     ],
 )
 def test_command_does_not_run_after_its_reason_has_ended(cluster, command, change, restarts):
@@ -104,6 +105,7 @@ def test_command_does_not_run_after_its_reason_has_ended(cluster, command, chang
         assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-8")
 def test_startup_stopped_by_a_freeze_is_repeated_for_the_same_claim(cluster):
     claim = stall_job(cluster, "on")
@@ -115,10 +117,10 @@ def test_startup_stopped_by_a_freeze_is_repeated_for_the_same_claim(cluster):
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("DRAIN-8", "DRAIN-9")
-@pytest.mark.parametrize("claimed", [True, False])
-@pytest.mark.parametrize("uncordoned", [True, False])
+@pytest.mark.parametrize(("uncordoned", "claimed"), [(False, True), (True, False)])
 def test_late_pod_stops_the_job_until_the_node_is_drained_again(cluster, uncordoned, claimed):
     claim = stall_job(cluster, "off", claimed=claimed)
     if uncordoned:
@@ -136,6 +138,7 @@ def test_late_pod_stops_the_job_until_the_node_is_drained_again(cluster, uncordo
         assert cluster.refetch(claim).status.shutdown_attempts == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-9")
 def test_removed_cordon_is_restored_without_stopping_the_job(cluster):
     stall_job(cluster, "off")
@@ -146,6 +149,7 @@ def test_removed_cordon_is_restored_without_stopping_the_job(cluster):
     assert [entry.uid for entry in job_pods(cluster) if not entry.deleting] == [pod.uid]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("DRAIN-9", "DRAIN-10")
 def test_running_command_is_left_to_finish_and_late_pod_is_evicted(cluster):
     stall_job(cluster, "off", seconds=30, commands_sent=0)
@@ -172,8 +176,7 @@ def test_job_counts_as_lost_if_the_operator_crashes_while_stopping_it(cluster):
     assert cluster.node().spec.unschedulable
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-7", "DRAIN-10")
 @pytest.mark.parametrize("write", range(5))
 @pytest.mark.parametrize(("command", "change"), [("off", protect), ("on", freeze)])

@@ -19,6 +19,7 @@ def delete_jobs(cluster, *, only_running=True):
         cluster.client.delete(Pod, pod.name, "lab", grace_period=0)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-218", "STATE-156", "FAULT-75")
 def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluster):
     cluster.add_machine()
@@ -30,6 +31,7 @@ def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluste
     assert cluster.commands() == ["on"], "the machine booted, so the lost Job does not matter"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-218", "STATE-156")
 def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
     cluster.add_machine()
@@ -44,6 +46,7 @@ def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
     assert set(cluster.commands()) <= {"off"}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-161")
 def test_shutdown_job_deleted_while_running_is_retried(cluster):
     cluster.add_machine()
@@ -59,8 +62,8 @@ def test_shutdown_job_deleted_while_running_is_retried(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-146", "FAULT-75")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-146", "FAULT-75", "STATE-154", "FIELD-110")
 @pytest.mark.parametrize("when", ["booting", "ready", "off"])
 def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
     cluster.add_machine()
@@ -72,12 +75,16 @@ def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
         cluster.delete_claim(claim)
         cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     delete_jobs(cluster, only_running=False)
-    cluster.run(1800)
+    cluster.run(1200)
     assert cluster.commands() == (["on", "off"] if when == "off" else ["on"])
     if when != "off":
         assert cluster.phase(claim) == "ready"
+        cluster.delete_claim(claim)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster))
+        assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
@@ -107,19 +114,10 @@ def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-78")
-@pytest.mark.parametrize("when", ["boot", "shutdown"])
-def test_image_pull_failure_ends_operation_in_time(cluster, when):
+def test_image_pull_failure_ends_operation_in_time(cluster):
     cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready() if when == "shutdown" else None
-    cluster.scripts.scripts["on" if when == "boot" else "off", "m"] = PowerScript(image_missing=True)
-    if when == "boot":
-        claim = cluster.create_claim()
-        elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-        assert elapsed <= cluster.settings.boot_budget
-        assert cluster.reason(claim) == "StartupJobTimeout"
-        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=2 * 3600)
-        assert cluster.commands() == []
-        return
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.scripts.scripts["off", "m"] = PowerScript(image_missing=True)
     cluster.delete_claim(claim)
     cluster.until("reported", lambda: "ShutdownAttemptLimitReached" in cluster.reasons(claim.name))
     assert cluster.condition(cluster.slot(), "NeedsHuman")

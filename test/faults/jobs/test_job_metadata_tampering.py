@@ -7,7 +7,7 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = [pytest.mark.faults, pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 REWRITES = {
     "labels": {"labels": dict.fromkeys((names.LABEL_NODE, names.LABEL_JOB_TYPE, names.LABEL_NODECLAIM))},
@@ -30,12 +30,16 @@ def is_job_running(cluster, command):
     return cluster.commands()[-1:] == [command] and any(not job.finished for job in cluster.jobs())
 
 
-@pytest.fixture(params=[False, True], ids=["same manager", "new manager"])
-def restarted(request):
-    return request.param
-
-
-@pytest.mark.parametrize("rewrite", REWRITES)
+@pytest.mark.parametrize(
+    ("rewrite", "restarted"),
+    [
+        ("labels", False),
+        ("another slot's label", True),
+        ("another kind", False),
+        ("owners", True),
+        ("labels and owners", True),
+    ],
+)
 def test_modified_startup_job_is_still_tracked_and_blocks_scale_up(cluster, rewrite, restarted):
     cluster.add_machine(boot_seconds=200.0)
     cluster.set_power_script("on", "m", seconds=60.0)
@@ -51,7 +55,7 @@ def test_modified_startup_job_is_still_tracked_and_blocks_scale_up(cluster, rewr
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.parametrize("rewrite", REWRITES)
+@pytest.mark.parametrize(("rewrite", "restarted"), [("labels and owners", False), ("another kind", True)])
 def test_claim_becomes_ready_when_startup_job_is_modified(cluster, rewrite, restarted):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=20.0)
@@ -64,9 +68,17 @@ def test_claim_becomes_ready_when_startup_job_is_modified(cluster, rewrite, rest
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.matrix
 @pytest.mark.requirement("FIELD-117")
-@pytest.mark.parametrize("rewrite", REWRITES)
+@pytest.mark.parametrize(
+    ("rewrite", "restarted"),
+    [
+        ("labels", True),
+        ("another slot's label", False),
+        ("another kind", True),
+        ("owners", False),
+        ("labels and owners", True),
+    ],
+)
 def test_modified_shutdown_job_is_not_duplicated(cluster, rewrite, restarted):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

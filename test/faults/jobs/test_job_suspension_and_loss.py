@@ -40,16 +40,19 @@ def crash_before_unsuspend(cluster):
     cluster.operator.client.transport.before = before
 
 
-@pytest.fixture(params=[False, True], ids=["same manager", "new manager"])
-def maybe_restart(request, cluster):
-    return cluster.restart if request.param else lambda: None
-
-
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-116")
-@pytest.mark.parametrize("interfere", [delete_jobs, suspend_jobs])
-@pytest.mark.parametrize("shutdown_of", ["deleted claim", "unclaimed machine"])
-def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, interfere, maybe_restart, shutdown_of):
+@pytest.mark.parametrize(
+    ("interfere", "restarted", "shutdown_of"),
+    [
+        (delete_jobs, False, "unclaimed machine"),
+        (delete_jobs, True, "deleted claim"),
+        (suspend_jobs, False, "deleted claim"),
+        (suspend_jobs, True, "unclaimed machine"),
+    ],
+)
+@pytest.mark.matrix
+def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, interfere, restarted, shutdown_of):
     cluster.add_machine(stop_seconds=60.0, on=shutdown_of == "unclaimed machine")
     if shutdown_of == "deleted claim":
         claim = cluster.claim_and_wait_until_ready()
@@ -58,7 +61,8 @@ def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, inte
     cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
     before = len(cluster.commands())
     interfere(cluster)
-    maybe_restart()
+    if restarted:
+        cluster.restart()
     cluster.run(2)
     reason = "JobDeleted" if interfere is delete_jobs else "JobSuspended"
     assert reason in cluster.reasons()
@@ -71,7 +75,7 @@ def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, inte
     assert cluster.commands().count("off") <= 2, "at most one more power-off may be sent as confirmation"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-114")
 def test_repeatedly_suspended_shutdown_runs_once_per_attempt(cluster):
     cluster.add_machine()
@@ -91,13 +95,14 @@ def test_repeatedly_suspended_shutdown_runs_once_per_attempt(cluster):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("interfere", [delete_jobs, suspend_jobs])
-def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, interfere, maybe_restart):
+@pytest.mark.matrix
+def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, interfere):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=15.0)
     claim = cluster.create_claim()
     cluster.until("command sent", lambda: is_job_running(cluster, "on"), step=0.2)
     interfere(cluster)
-    maybe_restart()
+    cluster.restart()
     cluster.run(2)
     reason = "JobDeleted" if interfere is delete_jobs else "JobSuspended"
     assert cluster.condition(cluster.refetch(claim), "JobLost").reason == reason
@@ -106,7 +111,7 @@ def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, interfere, may
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=0, seconds=5.0, code=1)
@@ -126,6 +131,7 @@ def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
 
 @pytest.mark.requirement("FIELD-115")
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
+@pytest.mark.matrix
 def test_job_unsuspended_by_another_actor_is_deleted_immediately(cluster, operation):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready() if operation == "shutdown" else None
@@ -171,7 +177,7 @@ def test_job_that_was_suspended_again_cannot_be_unsuspended_twice(cluster):
     assert all(job.suspended for job in cluster.jobs())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_orphaned_shutdown_pod_is_deleted_and_shutdown_is_retried(cluster):
     cluster.add_machine(stop_seconds=200.0)
     claim = cluster.claim_and_wait_until_ready()
@@ -188,6 +194,7 @@ def test_orphaned_shutdown_pod_is_deleted_and_shutdown_is_retried(cluster):
     assert cluster.commands() == ["on", "off", "off"], "one more power-off is sent as confirmation"
 
 
+@pytest.mark.slow
 def test_suspended_job_missing_from_shutdown_record_is_recorded_before_it_runs(cluster):
     cluster.add_machine(on=True, stop_seconds=60.0)
     crash_before_unsuspend(cluster)
@@ -205,6 +212,7 @@ def test_suspended_job_missing_from_shutdown_record_is_recorded_before_it_runs(c
     assert record.in_progress
 
 
+@pytest.mark.slow
 def test_deleting_copied_job_keeps_running_shutdown_open(cluster):
     cluster.add_machine(stop_seconds=60.0)
     claim = cluster.claim_and_wait_until_ready()
@@ -225,6 +233,7 @@ def test_deleting_copied_job_keeps_running_shutdown_open(cluster):
     assert not cluster.increase_size()
 
 
+@pytest.mark.exhaustive
 def test_unsuspend_stores_token_in_immutable_pod_template(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -242,6 +251,7 @@ def test_unsuspend_stores_token_in_immutable_pod_template(cluster):
 @pytest.mark.parametrize(
     ("interference", "commands"), [("none", []), ("annotate", []), ("unsuspend", ["off"]), ("delete", ["off"])]
 )
+@pytest.mark.matrix
 def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may_have_run(
     cluster, interference, commands
 ):
@@ -279,6 +289,7 @@ def test_startup_job_suspended_by_another_controller_is_deleted_and_reported_on_
     assert cluster.reasons(claim.name).count("JobSuspended") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("finished", "commands"), [(False, []), (True, ["on"])])
 def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finished(cluster, finished, commands):
     cluster.add_machine()
@@ -301,6 +312,7 @@ def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finis
     assert was_replaced == finished
 
 
+@pytest.mark.slow
 def test_pod_of_a_deleted_shutdown_job_is_stopped_within_a_second(cluster):
     cluster.add_machine(boot_seconds=5.0, stop_seconds=200.0)
     claim = cluster.claim_and_wait_until_ready()

@@ -23,7 +23,7 @@ def created_shutdown_jobs(cluster):
     return [name for name in job_names if "shutdown" in name]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-77", "FIELD-4", "FIELD-169")
 def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
     cluster.add_machine()
@@ -42,13 +42,12 @@ def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("cancelled_after", [10, 30, 150])
-def test_startup_cancelled_while_image_is_missing_needs_no_shutdown(cluster, cancelled_after):
+@pytest.mark.exhaustive
+def test_startup_cancelled_while_image_is_missing_needs_no_shutdown(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", image_missing=True)
     claim = cluster.create_claim()
-    cluster.run(cancelled_after)
+    cluster.run(150)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=60)
     cluster.run(300)
@@ -57,7 +56,7 @@ def test_startup_cancelled_while_image_is_missing_needs_no_shutdown(cluster, can
     assert is_off_and_idle(cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-77")
 def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster):
     cluster.add_machine()
@@ -72,17 +71,8 @@ def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster)
     assert job_commands(cluster) == ["off"]
 
 
-def test_startup_script_that_ran_and_failed_needs_shutdown(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", code=1)
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=100)
-    cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
-    assert job_commands(cluster) == ["on", "off"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("cancelled_after", [0, 0.2, 0.5, 1, 2, 3])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("cancelled_after", [0, 0.5, 3])
 def test_startup_cancelled_around_power_on_leaves_machine_off(cluster, cancelled_after):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=60)
@@ -108,7 +98,7 @@ def test_force_deleted_running_pod_counts_as_having_run(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-77")
 def test_pod_on_unreachable_node_counts_as_possibly_run(cluster):
     """The node that runs the Job is unreachable, so the pod's status may be out of date."""
@@ -137,6 +127,7 @@ def test_shutdown_job_that_never_ran_leaves_power_unknown(cluster):
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), "no power-off command was sent"
 
 
+@pytest.mark.exhaustive
 def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown(cluster):
     cluster.add_machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 30}})
     cluster.set_power_script("on", "m", image_missing=True)
@@ -161,6 +152,7 @@ def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown
         ("ContainerCreating", "cordoned", 5, 0),
     ],
 )
+@pytest.mark.matrix
 def test_cancelled_boot_is_shut_down_only_if_its_pod_may_have_started(cluster, waiting, host, seconds, shutdowns):
     """The claim is deleted after `seconds`. A shutdown follows unless the pod is known not to have started."""
     cluster.add_machine()

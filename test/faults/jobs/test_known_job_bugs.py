@@ -1,56 +1,17 @@
-"""Power Jobs that are deleted, lose their pod, never finish or have no safe node to run on.
+"""Power Jobs that lose their pod, never finish or have no safe node to run on.
 
 Reproduces bug reports of other projects. See "Jobs" in docs/contributing/requirements/field-reports.md.
 """
 
 import pytest
 
-from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apiserver import Fault
 
 
-def delete_jobs(cluster, *, finished_only=True):
-    """Delete Jobs, as the TTL controller or a user would."""
-    for job in cluster.jobs():
-        if job.finished or not finished_only:
-            cluster.client.delete(Job, job.name, "lab", propagation="Background")
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-154", "FAULT-75", "FIELD-110")
-@pytest.mark.parametrize("when", ["during the boot", "when ready", "during the shutdown"])
-def test_deleted_finished_job_is_not_run_again(cluster, when):
-    cluster.add_machine(stop_seconds=20)
-    claim = cluster.create_claim()
-    if when == "during the boot":
-        cluster.until("the Job finished", lambda: any(job.succeeded for job in cluster.jobs()))
-        delete_jobs(cluster)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    if when == "when ready":
-        delete_jobs(cluster)
-        cluster.operator.resync()
-        cluster.run(900)
-    cluster.delete_claim(claim)
-    if when == "during the shutdown":
-        cluster.until(
-            "the Job finished", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs())
-        )
-        cluster.run(1)
-        delete_jobs(cluster)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.run(1800)
-    power_offs = cluster.commands().count("off")
-    assert cluster.commands().count("on") == 1
-    if when == "during the shutdown":
-        assert power_offs <= 2
-    else:
-        assert power_offs == 1
-    assert cluster.power() == "off"
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-73", "FIELD-111")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
@@ -90,6 +51,7 @@ def test_shutdown_job_never_runs_on_pool_node_even_without_alternative(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-83", "STATE-155", "FAULT-72", "FIELD-113")
 def test_operator_times_out_job_when_job_controller_is_down(cluster):
     cluster.add_machine()

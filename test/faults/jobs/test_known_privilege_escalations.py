@@ -21,15 +21,15 @@ PRIVILEGED_FIELDS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FAULT-123", "FIELD-189")
-@pytest.mark.parametrize("field", PRIVILEGED_FIELDS)
-@pytest.mark.parametrize("pod", ["startupPodSpec", "shutdownPodSpec", "reclaimPodSpec"])
-def test_privileged_pod_spec_fields_are_pruned(cluster, pod, field):
+def test_privileged_pod_spec_fields_are_pruned(cluster):
+    pods = ("startupPodSpec", "shutdownPodSpec", "reclaimPodSpec")
     body = cluster.slot_body("m")
-    body["spec"].setdefault(pod, {"image": "power", "command": ["on", "m"]})[field] = PRIVILEGED_FIELDS[field]
+    for pod in pods:
+        body["spec"][pod] = {"image": "power", "command": ["on", "m"], **PRIVILEGED_FIELDS}
     cluster.client.create_json(Node, body, "lab")
-    assert field not in cluster.raw("infra.homecluster.dev", "nodes", "m")["spec"][pod]
+    stored = cluster.raw("infra.homecluster.dev", "nodes", "m")["spec"]
+    assert [(pod, field) for pod in pods for field in PRIVILEGED_FIELDS if field in stored[pod]] == []
 
 
 @pytest.mark.requirement("FAULT-123")
@@ -42,7 +42,7 @@ def test_host_path_and_csi_volume_sources_are_pruned(cluster):
     assert kept == {"name": "v", "mountPath": "/v", "secretName": "bmc"}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-135", "FIELD-190")
 def test_owner_references_do_not_set_block_owner_deletion(cluster):
     """With OwnerReferencesPermissionEnforcement, blockOwnerDeletion needs extra RBAC permissions."""

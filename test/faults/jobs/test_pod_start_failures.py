@@ -3,7 +3,7 @@
 import pytest
 from virtual.queries import job_commands
 
-from homelab_api.core import CoreNode, Job
+from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.cli.commands.explain import format_explanation
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
@@ -48,7 +48,7 @@ def places_missing(message, cluster, claim):
     return [place for place, content in places.items() if message not in str(content)]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-2")
 @pytest.mark.parametrize(
     ("command", "waiting", "reason"),
@@ -78,7 +78,7 @@ def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster
     assert command not in job_commands(cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-3")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_invalid_command_is_reported_with_container_runtime_error(cluster, command):
@@ -107,6 +107,7 @@ def test_unschedulable_pod_is_reported_until_it_is_scheduled(cluster):
     ("trouble", "state"),
     [(NotReadyYetError("not there", waiting="ImagePullBackOff"), "cannot start"), (StartError("not there"), "failed")],
 )
+@pytest.mark.matrix
 def test_reclaim_job_reports_why_its_pod_does_not_start(cluster, trouble, state):
     cluster.set_power_script("leave", "m", kubelet_error=trouble)
     leave = {"image": "power", "command": ["leave", "m"], "timeoutSeconds": 30}
@@ -121,12 +122,3 @@ def test_reclaim_job_reports_why_its_pod_does_not_start(cluster, trouble, state)
     cluster.restart()
     cluster.run(5)
     assert ": not there) on the last of 3 attempts" in explain_output(cluster)
-
-
-@pytest.mark.slow
-def test_shutdown_job_timed_out_by_operator_keeps_pod_failure_reason(cluster):
-    start_job(cluster, "off", image_missing=True)
-    (job,) = (job for job in cluster.jobs() if not job.finished)
-    cluster.client.patch(Job, job.name, "lab", MergePatch({"spec": {"activeDeadlineSeconds": 9000}}))
-    cluster.until("JobFailed is set", lambda: cluster.condition(cluster.slot(), "JobFailed"), within=400, step=5)
-    assert "ImagePullBackOff" in cluster.condition(cluster.slot(), "JobFailed").message

@@ -49,6 +49,7 @@ def events(cluster, reason):
     return cluster.reasons("m").count(reason)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-14")
 def test_gate_applies_the_keys_before_it_uncordons_a_kept_node(cluster):
     cluster.apply_group(nodeObjects="Keep")
@@ -62,6 +63,7 @@ def test_gate_applies_the_keys_before_it_uncordons_a_kept_node(cluster):
     assert events(cluster, "NodeLabelsApplied") == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-14")
 @pytest.mark.parametrize("state", ["running", "frozen", "reclaimed"])
 def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
@@ -102,6 +104,7 @@ def test_taints_are_restored_only_while_the_claim_is_ready(cluster):
     assert taints() == [mine]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("NODEMETA-14")
 def test_writes_slow_down_while_another_controller_reverts_a_label(cluster):
     boot(cluster, **SPEC)
@@ -113,6 +116,7 @@ def test_writes_slow_down_while_another_controller_reverts_a_label(cluster):
     cluster.until("the label is restored", lambda: on_node(cluster) == APPLIED, within=40, step=10)
 
 
+@pytest.mark.exhaustive
 def test_matching_node_is_not_written_again(cluster):
     boot(cluster, **SPEC)
     since = cluster.writes()[-1].revision
@@ -130,6 +134,7 @@ def test_dry_run_changes_no_keys(cluster):
     assert on_node(cluster) == APPLIED
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-6")
 @pytest.mark.parametrize("dropped_while", ["on", "off"])
 def test_dropped_key_is_not_restored_on_a_new_node(cluster, dropped_while):
@@ -142,6 +147,7 @@ def test_dropped_key_is_not_restored_on_a_new_node(cluster, dropped_while):
     assert on_node(cluster) == {}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("NODEMETA-15")
 def test_record_removes_the_keys_of_another_installation_but_no_reserved_key(cluster):
     boot(cluster)
@@ -160,6 +166,7 @@ def test_record_removes_the_keys_of_another_installation_but_no_reserved_key(clu
     assert "rack" not in cluster.slot().metadata.annotations[names.ANNOTATION_REMEMBERED_NODE]
 
 
+@pytest.mark.exhaustive
 def test_labels_of_a_missing_group_stay_until_the_group_drops_them(cluster):
     cluster.apply_group(nodeLabels={"tier": "gold"})
     boot(cluster)
@@ -171,6 +178,7 @@ def test_labels_of_a_missing_group_stay_until_the_group_drops_them(cluster):
     assert on_node(cluster, ["tier"]) == {}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-405")
 def test_stored_reserved_keys_are_skipped_with_one_warning(cluster):
     cluster.apply_group(nodeLabels={"node-restriction.kubernetes.io/trusted": "true"})
@@ -191,6 +199,7 @@ def test_stored_reserved_keys_are_skipped_with_one_warning(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 def test_taints_to_remove_stay_on_the_node(cluster):
     taint = {"key": "booting", "effect": "NoSchedule"}
     cluster.add_machine(boot_seconds=3, taints=(taint,), slot={"taintsToRemove": [taint]})
@@ -198,6 +207,7 @@ def test_taints_to_remove_stay_on_the_node(cluster):
     assert [entry.to_json() for entry in cluster.node().spec.taints] == [taint]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("NODEMETA-17")
 def test_capacity_mismatch_is_reported_once_and_only_above_five_percent(cluster):
     def mismatch():

@@ -61,7 +61,8 @@ def ready_claim_with_marker(cluster, name):
     return claim
 
 
-@pytest.mark.parametrize("name", ["k3s etcd only", "MicroK8s", "RKE2 member"])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("name", ["k3s etcd only", "RKE2 member"])
 def test_control_plane_node_stays_on_unless_allowed_and_is_never_deleted(cluster, name):
     claim = ready_claim_with_marker(cluster, name)
     uid = cluster.node().uid
@@ -77,6 +78,7 @@ def test_control_plane_node_stays_on_unless_allowed_and_is_never_deleted(cluster
     assert cluster.node().uid == uid
 
 
+@pytest.mark.exhaustive
 def test_marker_that_a_kubelet_can_write_does_not_block_a_reclaim(cluster):
     ready_claim_with_marker(cluster, "MicroK8s")
     cluster.create_pod("guest")

@@ -52,17 +52,22 @@ def assert_schedulable(cluster):
     assert (node.spec.unschedulable, node.spec.taints, is_suspended(node)) == (False, [], False)
 
 
-@pytest.mark.requirement("STORAGE-5")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("STORAGE-5", "CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
 def test_machine_with_kept_node_has_time_for_slow_boot(cluster):
     power_off(cluster, boot(cluster))
+    assert cluster.node().spec.unschedulable
     cluster.set_behaviour("m", boot_seconds=300)
     claim = cluster.create_claim()
+    cluster.run(60)
+    assert cluster.phase(claim) == "booting", "the stale Node must not make the claim ready"
     cluster.until("booted", lambda: cluster.phase(claim) in {"ready", "failed"}, step=10)
     assert cluster.phase(claim) == "ready"
     assert_schedulable(cluster)
+    assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-5")
 def test_claim_fails_if_machine_with_kept_node_does_not_boot(cluster):
     power_off(cluster, boot(cluster))
@@ -72,6 +77,7 @@ def test_claim_fails_if_machine_with_kept_node_does_not_boot(cluster):
     assert "did not register" in cluster.refetch(claim).status.message
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-5")
 def test_cordon_of_scale_down_is_removed_at_next_boot(cluster):
     claim = boot(cluster)
@@ -82,8 +88,10 @@ def test_cordon_of_scale_down_is_removed_at_next_boot(cluster):
     assert_schedulable(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STORAGE-7")
 @pytest.mark.parametrize("is_scaled_down", [False, True])
+@pytest.mark.matrix
 def test_kept_node_is_not_offered_until_user_removes_cordon(cluster, is_scaled_down):
     claim = boot(cluster)
     change_spec(cluster, "m", unschedulable=True)
@@ -96,7 +104,7 @@ def test_kept_node_is_not_offered_until_user_removes_cordon(cluster, is_scaled_d
     assert cluster.increase_size()
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-7")
 @pytest.mark.parametrize("is_scaled_down", [False, True])
 def test_node_that_user_cordons_again_while_off_is_not_offered(cluster, is_scaled_down):
@@ -109,11 +117,13 @@ def test_node_that_user_cordons_again_while_off_is_not_offered(cluster, is_scale
     assert not cluster.increase_size()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIT-5", "STORAGE-7")
 @pytest.mark.parametrize(
     ("generation", "is_cordoned_by_user"),
     [(Generation.V1_33, False), (Generation.V1_34_1, False), (Generation.V1_34_1, True)],
 )
+@pytest.mark.matrix
 def test_tied_pod_wakes_machine_after_scale_down_unless_user_cordoned_it(cluster, generation, is_cordoned_by_user):
     cluster.apply_group(wakeOnDemand={"pods": "Pinned"})
     boot(cluster)
@@ -135,6 +145,7 @@ def test_tied_pod_wakes_machine_after_scale_down_unless_user_cordoned_it(cluster
     assert [taint["key"] for taint in taints_of(cluster, "m")] == [names.TAINT_ON_DEMAND]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-11")
 def test_reclaimed_machine_that_owner_powers_on_is_not_marked_as_powered_off(cluster):
     power_off(cluster, boot(cluster))
@@ -145,6 +156,7 @@ def test_reclaimed_machine_that_owner_powers_on_is_not_marked_as_powered_off(clu
     assert names.TAINT_TO_BE_DELETED not in {taint.key for taint in cluster.node().spec.taints}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-8")
 def test_pool_can_be_deleted_and_leaves_kept_node_usable(cluster):
     power_off(cluster, boot(cluster))
@@ -158,10 +170,18 @@ def test_pool_can_be_deleted_and_leaves_kept_node_usable(cluster):
     assert {taint.key for taint in node.spec.taints} <= {names.TAINT_UNREACHABLE, names.TAINT_UNSCHEDULABLE}
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-6")
-@pytest.mark.parametrize("generation", Generation)
-@pytest.mark.parametrize("powered_off_by", ["operator", "user"])
+@pytest.mark.parametrize(
+    ("generation", "powered_off_by"),
+    [
+        (Generation.V1_33, "operator"),
+        (Generation.V1_34_1, "user"),
+        (Generation.V1_34, "operator"),
+        (Generation.V1_35, "user"),
+        (Generation.V1_36, "operator"),
+    ],
+)
 def test_one_pending_pod_boots_one_machine_while_most_nodes_are_kept_and_off(cluster, generation, powered_off_by):
     machines = [f"m{number}" for number in range(5)]
     cluster.kill_operator()

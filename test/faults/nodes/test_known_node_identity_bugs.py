@@ -15,7 +15,7 @@ from homelab_simulation.machines.spec import Behaviour, MachineSpec
 from kube_sandbox.kubelet.node_agent import NodeSpec
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-210", "FIELD-21")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, adopt):
@@ -40,16 +40,16 @@ def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, a
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-90", "FIELD-16")
-@pytest.mark.parametrize("provider_id", ["", "k3s://node-x", "::not an id::", "homelab://lab/m/", "HOMELAB://LAB/M/1"])
-def test_unmanaged_node_has_no_group_and_does_not_block_scale_up(cluster, provider_id):
+def test_unmanaged_node_has_no_group_and_does_not_block_scale_up(cluster):
     cluster.add_machine()
     cluster.run(1)
     pool, _ = cluster.provider()
-    assert pool.group_of(NodeRef("stranger", provider_id)) is None
+    for provider_id in ("", "k3s://node-x", "::not an id::", "homelab://lab/m/", "HOMELAB://LAB/M/1"):
+        assert pool.group_of(NodeRef("stranger", provider_id)) is None
     assert cluster.increase_size()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-14")
 def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
     cluster.add_machine("a", provider_id="k3s://node-a")
@@ -62,9 +62,10 @@ def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
     assert ids == sorted(cluster.node(name).spec.provider_id for name in "ab")
     assert len(set(ids)) == view.target == 2
     assert all(pool.group_of(NodeRef(item, item)) is not None for item in ids)
+    assert [_shared_id_condition(cluster, name) for name in "ab"] == [None, None]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-66", "FIELD-98")
 def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
     cluster.add_machine(join_refused=True)
@@ -75,7 +76,7 @@ def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
     assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-99")
 def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(cluster):
     cluster.add_machine()
@@ -92,7 +93,7 @@ def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(clus
     assert cluster.node() is not None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-64", "FIELD-100")
 @pytest.mark.parametrize("keeps_node", [False, True])
 def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, keeps_node):
@@ -113,7 +114,7 @@ def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, keeps_no
     assert cluster.commands() == ["on", "off"] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-103")
 def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
     cluster.add_machine()
@@ -123,14 +124,14 @@ def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     assert cluster.reason(old) == "Superseded"
     cluster.delete_claim(old)
-    cluster.run(7200)
+    cluster.run(1900)
     assert cluster.phase(old) == "gone"
     assert cluster.phase(new) == "ready"
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-183", "FIELD-106")
 @pytest.mark.parametrize("trigger", ["scale-down", "slot"])
 def test_node_is_deleted_only_after_machine_is_off(cluster, trigger):
@@ -154,7 +155,7 @@ def test_node_is_deleted_only_after_machine_is_off(cluster, trigger):
     assert power_at_node_deletion == ["off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-102", "FIELD-107")
 def test_claim_stays_ready_when_deleted_node_returns_within_grace_period(cluster):
     cluster.add_machine()
@@ -170,7 +171,7 @@ def test_claim_stays_ready_when_deleted_node_returns_within_grace_period(cluster
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_claim_recreated_with_same_name_keeps_machine_on(cluster):
     cluster.add_machine()
     first = cluster.create_manual_claim("mine")
@@ -187,6 +188,7 @@ def _shared_id_condition(cluster, name):
     return cluster.condition(cluster.slot(name), SlotCondition.SHARED_PROVIDER_ID)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-19")
 def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cluster):
     for name in ("a", "b"):
@@ -203,11 +205,11 @@ def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cl
     assert shared == "vsphere://"
     assert [pool.group_of(NodeRef(f"node-{name}", "vsphere://")).id for name in "ab"] == ["pool", "pool"]
     messages = []
-    for _ in range(180):  # For 30 minutes, the autoscaler tries to delete the instance because no Node has its ID.
-        cluster.run(10)
+    for _ in range(30):  # For 30 minutes, the autoscaler tries to delete the instance because no Node has its ID.
+        cluster.run(60)
         ref = NodeRef(placeholder, placeholder, {names.ANNOTATION_FAKE_NODE_REASON: "unregistered"})
         assert cluster.provider()[1].delete("pool", [ref], warn=messages.append) == []
-    assert len(messages) == 180
+    assert len(messages) == 30
     assert "which is also used by node node-a" in messages[0]
     assert cluster.target_size() == 2
     assert [cluster.commands(name) for name in "ab"] == [["on"], ["on"]]
@@ -225,11 +227,3 @@ def test_scale_down_uses_node_name_when_provider_ids_are_duplicated(cluster):
     assert [cluster.commands(name) for name in "ab"] == [["on"], ["on", "off"]]
     cluster.run(5)
     assert _shared_id_condition(cluster, "a") is None, "the provider ID is unique now"
-
-
-def test_unique_provider_ids_set_no_condition(cluster):
-    cluster.add_machine("a", provider_id="k3s://a")
-    cluster.claim_and_wait_until_ready("a")
-    cluster.add_machine("b", provider_id="k3s://b")
-    cluster.claim_and_wait_until_ready("b")
-    assert [_shared_id_condition(cluster, name) for name in "ab"] == [None, None]

@@ -77,7 +77,7 @@ STORAGE = {
 }
 
 
-@pytest.mark.matrix(short=3)
+@pytest.mark.matrix
 @pytest.mark.requirement("STORAGE-1")
 @pytest.mark.parametrize("storage", STORAGE)
 def test_auto_keeps_only_node_with_local_storage(cluster, storage):
@@ -88,6 +88,7 @@ def test_auto_keeps_only_node_with_local_storage(cluster, storage):
     assert outcome(cluster) == expected
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-1")
 @pytest.mark.parametrize(
     ("setting", "add_storage", "expected"),
@@ -101,6 +102,7 @@ def test_pool_setting_overrides_storage(cluster, setting, add_storage, expected)
     assert outcome(cluster) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("STORAGE-2")
 @pytest.mark.parametrize("path", [".*/persistentvolumes", ".*/csinodes/.*"])
@@ -110,7 +112,7 @@ def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
     assert outcome(cluster) == (True, "StorageUnknown")
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-2")
 @pytest.mark.parametrize(
     "value", ["", "null", "[1]", '{"reason":[],"detail":1}', "[" * 5000], ids=lambda text: text[:9]
@@ -120,6 +122,7 @@ def test_unreadable_stored_answer_keeps_node(cluster, value):
     assert outcome(cluster) == (True, "StorageUnknown")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-3")
 def test_driver_that_deregisters_keeps_node_until_machine_has_run_without_it(cluster):
     claim = boot(cluster)
@@ -136,6 +139,7 @@ def test_driver_that_deregisters_keeps_node_until_machine_has_run_without_it(clu
     assert outcome(cluster) == DELETED
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-3")
 def test_volume_that_appears_during_drain_keeps_node_until_it_is_deleted(cluster):
     power_off(cluster, boot(cluster), lambda: add_volume(cluster))
@@ -157,8 +161,10 @@ def recreate_slot(cluster):
     cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STORAGE-12")
 @pytest.mark.parametrize(("change", "reason"), [(replace_slot, "StorageDriver"), (recreate_slot, "StorageUnknown")])
+@pytest.mark.matrix
 def test_node_with_driver_survives_loss_of_stored_answer(cluster, change, reason):
     claim = boot(cluster)
     add_driver(cluster)
@@ -179,7 +185,7 @@ def test_node_with_driver_survives_replacement_of_slot_during_drain(cluster):
     assert outcome(cluster) == (True, "StorageDriver")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-3")
 def test_change_from_keep_to_auto_while_off_keeps_node_with_storage(cluster):
     cluster.apply_group(nodeObjects="Keep")
@@ -191,7 +197,7 @@ def test_change_from_keep_to_auto_while_off_keeps_node_with_storage(cluster):
     assert outcome(cluster) == (True, "StorageDriver")
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.requirement("STORAGE-4")
 @pytest.mark.parametrize(
     ("setting", "prepare", "is_reused"),

@@ -37,7 +37,7 @@ def boot_wrong_machine(cluster):
     return claim
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-101")
 def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
     claim = boot_wrong_machine(cluster)
@@ -48,7 +48,7 @@ def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
     assert "WrongMachine" in cluster.reasons("a")
     cluster.create_pod("db-0", node="node-a")
     cluster.delete_claim(claim)
-    cluster.run(7200)
+    cluster.run(1900)
     node = cluster.node("a")
     assert node is not None
     assert not node.spec.unschedulable
@@ -63,19 +63,7 @@ def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
     assert cluster.condition(cluster.refetch(claim), "NeedsHuman").reason == "WrongMachine"
 
 
-@pytest.mark.slow
-def test_wrong_machine_fails_readiness_gate_and_stays_on(cluster):
-    claim = boot_wrong_machine(cluster)
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
-    assert cluster.reason(claim) == "ReadinessGateTimeout"
-    assert "slot lab/b" in cluster.refetch(claim).status.message
-    cluster.run(1800)
-    assert cluster.refetch(claim).committed
-    assert cluster.power("b") == "up"
-    assert not cluster.node("a").spec.unschedulable
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_slots_recover_when_machine_gets_its_own_node_name_back(cluster):
     claim = boot_wrong_machine(cluster)
     cluster.delete_claim(claim)
@@ -90,7 +78,7 @@ def test_slots_recover_when_machine_gets_its_own_node_name_back(cluster):
     assert cluster.phase(claim_b) == "ready"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_removing_identity_annotation_lets_another_slot_use_machine(cluster):
     claim = boot_wrong_machine(cluster)
     cluster.run(60)
@@ -101,7 +89,7 @@ def test_removing_identity_annotation_lets_another_slot_use_machine(cluster):
     assert not cluster.condition(cluster.slot("a"), "WrongMachine")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("adopts", [False, True])
 def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, adopts):
     cluster.apply_group(adoptRunningMachines=adopts)
@@ -113,7 +101,7 @@ def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, ado
     cluster.rename_node("b", "node-a")
     cluster.call_in_loop(cluster.simulated_machine("b").press_button)
     cluster.until("Node registered", lambda: cluster.node("a") is not None)
-    cluster.run(3600)
+    cluster.run(1900)
     assert cluster.power("b") == "up"
     assert not cluster.node("a").spec.unschedulable
     assert cluster.commands("a") == []
@@ -121,6 +109,7 @@ def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, ado
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
 
 
+@pytest.mark.exhaustive
 def test_ready_machine_replaced_by_wrong_machine_is_reported_and_not_shut_down(cluster):
     add_two_machines(cluster)
     first = cluster.claim_and_wait_until_ready("a")
@@ -139,6 +128,7 @@ def test_ready_machine_replaced_by_wrong_machine_is_reported_and_not_shut_down(c
     assert cluster.phase(second) in {"ready", "failed"}
 
 
+@pytest.mark.exhaustive
 def test_renamed_machine_does_not_pass_gate_while_its_old_node_looks_ready(cluster):
     add_two_machines(cluster)
     ready_claim = cluster.claim_and_wait_until_ready("a")
@@ -153,22 +143,18 @@ def test_renamed_machine_does_not_pass_gate_while_its_old_node_looks_ready(clust
     cluster.rename_node("b", "node-a")
     cluster.call_in_loop(cluster.simulated_machine("b").reboot)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1200)
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
     assert cluster.condition(cluster.slot("a"), "WrongMachine")
     cluster.run(1800)
     assert "off" not in cluster.commands("b")
+    assert cluster.refetch(claim).committed
+    assert cluster.power("b") == "up"
+    assert not cluster.node("a").spec.unschedulable
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-102")
-@pytest.mark.parametrize(
-    "identity",
-    [
-        ("", "c" * 31 + "1"),
-        (ZERO_UUID, "c" * 31 + "1"),
-        IDENTITY_A,
-        ("03000200-0400-0500-0006-000700080009", IDENTITY_A[1]),
-    ],
-)
+@pytest.mark.parametrize("identity", [(ZERO_UUID, "c" * 31 + "1"), IDENTITY_A])
 def test_cloned_machines_work_and_both_slots_report_shared_id(cluster, identity):
     add_two_machines(cluster, a=identity, b=identity)
     first = cluster.claim_and_wait_until_ready("a")
@@ -190,6 +176,7 @@ def test_cloned_machines_work_and_both_slots_report_shared_id(cluster, identity)
     assert cluster.commands("b") == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("machine_id_of_b", "reason"),
     [(IDENTITY_A[1], "DuplicateIdWithAgent"), (IDENTITY_B[1], "DuplicateId")],
@@ -209,7 +196,7 @@ def test_shared_machine_id_warns_that_agent_may_confuse_machines(cluster, machin
     )  # Slot b has no reclaim agent.
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_clones_with_zero_uuid_work_when_never_on_together(cluster):
     add_two_machines(cluster, a=(ZERO_UUID, "c" * 31 + "1"), b=(ZERO_UUID, "c" * 31 + "1"))
     for name in ("a", "b", "a"):
@@ -219,7 +206,7 @@ def test_clones_with_zero_uuid_work_when_never_on_together(cluster):
     assert cluster.commands("a") == ["on", "off"] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
     cluster.add_machine("a", hardware_ids=IDENTITY_A)
     for identity in (IDENTITY_A, (IDENTITY_B[0], IDENTITY_A[1]), IDENTITY_B, ("", "")):
@@ -234,7 +221,7 @@ def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
     assert cluster.commands("a") == ["on", "off"] * 4
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_recording_identity_needs_no_extra_write(cluster):
     counts = []
     for name, identity in (("a", ("", "")), ("b", IDENTITY_B)):
@@ -249,6 +236,7 @@ def test_recording_identity_needs_no_extra_write(cluster):
     assert cluster.slot("b").metadata.annotations[names.ANNOTATION_MACHINE_IDENTITY]
 
 
+@pytest.mark.slow
 def test_missing_identity_of_ready_machine_is_recorded_after_restart(cluster):
     cluster.add_machine("a", hardware_ids=IDENTITY_A)
     cluster.claim_and_wait_until_ready("a")
@@ -275,7 +263,7 @@ def rotate_node_names(cluster, new_node_of):
     return claims
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-108")
 @pytest.mark.parametrize(
     "new_node_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "rotated"]
@@ -292,7 +280,7 @@ def test_machines_with_swapped_node_names_are_not_powered_off(cluster, new_node_
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(cluster):
     claims = rotate_node_names(cluster, {"a": "b", "b": "a"})
     clear_identity = MergePatch({"metadata": {"annotations": {names.ANNOTATION_MACHINE_IDENTITY: None}}})

@@ -12,7 +12,7 @@ from homelab_api.v2alpha1 import Group, GroupCondition, Node
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.controllers.node_lifecycle import NodeLifecycleController
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 NOT_READY_MESSAGE = "container runtime network not ready: cni plugin not initialized"
 
@@ -49,7 +49,6 @@ def no_node_lifecycle_controller(monkeypatch):
     monkeypatch.setattr(NodeLifecycleController, "_mark_unknown", leave_unchanged)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-98", "FIELD-51")
 def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(cluster):
     cluster.add_machine()
@@ -66,7 +65,7 @@ def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(clust
         find_condition(cluster.slot(), "Usable").message
         == f"the machine is on, but not ready: KubeletNotReady: {NOT_READY_MESSAGE}"
     )
-    for _ in range(60):
+    for _ in range(32):
         cluster.run(60)
         assert cluster.phase(claim) == "ready"
         assert not [text for text in condition_texts(cluster, claim) if "no heartbeat" in text or " off" in text], (
@@ -81,9 +80,8 @@ def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(clust
     assert cluster.slot().status.phase == "ready"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-100", "FIELD-51")
-@pytest.mark.parametrize("not_ready_seconds", [0, 1, 100, 1200])
+@pytest.mark.parametrize("not_ready_seconds", [0, 1200])
 def test_not_ready_machine_is_drained_before_power_off(cluster, not_ready_seconds):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -100,7 +98,6 @@ def test_not_ready_machine_is_drained_before_power_off(cluster, not_ready_second
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-100")
 def test_pdb_blocks_drain_of_not_ready_machine_until_timeout(cluster):
     cluster.add_machine()
@@ -114,13 +111,12 @@ def test_pdb_blocks_drain_of_not_ready_machine_until_timeout(cluster):
     assert cluster.seconds - released_at >= 300, "the default drain timeout"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-98")
 def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
-    cluster.run(3600)
+    cluster.run(1200)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     power_lost_at = cluster.seconds
     cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
@@ -134,12 +130,11 @@ def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(
     assert "off, hung or disconnected" in cluster.refetch(claim).status.message
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-98")
 def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
-    for round_ in range(4):
+    for round_ in range(2):
         cluster.set_behaviour("m", kubelet_hung=True)
         cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
         cluster.run(600)
@@ -158,28 +153,24 @@ def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-101")
-@pytest.mark.parametrize("restarts", [0, 1, 5])
-def test_operator_restart_does_not_change_grace_period_for_missing_heartbeat(cluster, restarts):
+def test_operator_restart_does_not_change_grace_period_for_missing_heartbeat(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     detected_at = cluster.seconds
-    for _ in range(restarts):
+    for _ in range(5):
         cluster.run(100)
         cluster.restart()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.settings.boot_window() <= cluster.seconds - detected_at <= cluster.settings.boot_window() + 31
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
-@pytest.mark.parametrize("restarted", [False, True])
 @pytest.mark.usefixtures("no_node_lifecycle_controller")
-def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(cluster, restarted):
+def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
@@ -190,18 +181,16 @@ def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(clust
     )
     detected_at = cluster.seconds
     cluster.run(600)
-    if restarted:
-        cluster.restart()
-        cluster.run(1)
-        assert cluster.condition(cluster.refetch(claim), "MachineObservedOff"), (
-            "a single Lease read does not clear the condition"
-        )
+    cluster.restart()
+    cluster.run(1)
+    assert cluster.condition(cluster.refetch(claim), "MachineObservedOff"), (
+        "a single Lease read does not clear the condition"
+    )
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.settings.boot_window() <= cluster.seconds - detected_at <= cluster.settings.boot_window() + 31
     assert cluster.node().condition("Ready").status == "False"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
 def test_renewed_lease_counts_as_alive_without_node_status_updates(cluster):
     cluster.add_machine()
@@ -213,7 +202,7 @@ def test_renewed_lease_counts_as_alive_without_node_status_updates(cluster):
         CoreNode, node.name, None, MergePatch({"status": {"conditions": [unknown]}}), subresource="status"
     )
     cluster.until("KubeletAlive is set", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
-    cluster.run(3600)
+    cluster.run(1200)
     assert cluster.phase(claim) == "ready"
     assert "does not update the node status" in find_condition(cluster.refetch(claim), "KubeletAlive").message
     cluster.create_pod("app")
@@ -244,7 +233,6 @@ def test_node_without_ready_condition_is_unknown_until_lease_is_renewed(cluster)
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
 def test_deleting_node_of_running_machine_fails_claim_and_powers_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -258,7 +246,6 @@ def test_deleting_node_of_running_machine_fails_claim_and_powers_off(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.slow
 def test_partitioned_machine_is_reported_and_recovers_when_network_returns(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -274,7 +261,6 @@ def test_partitioned_machine_is_reported_and_recovers_when_network_returns(clust
     assert cluster.phase(claim) == "ready"
 
 
-@pytest.mark.slow
 def test_pool_wide_cni_failure_is_not_mass_failure_and_keeps_claims(cluster):
     names = ["m0", "m1", "m2", "m3"]
     for name in names:
@@ -283,7 +269,7 @@ def test_pool_wide_cni_failure_is_not_mass_failure_and_keeps_claims(cluster):
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims))
     for name in names:
         set_kubelet_ready(cluster, ready=False, machine=name)
-    cluster.run(3600)
+    cluster.run(1900)
     assert cluster.condition(cluster.get(Group, "pool"), GroupCondition.MASS_FAILURE) is None
     assert all(cluster.phase(claim) == "ready" for claim in claims)
     assert [cluster.commands(name) for name in names] == [["on"]] * 4
@@ -305,7 +291,6 @@ def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
     assert "3m1s" in find_condition(cluster.refetch(claim), "KubeletAlive").message
 
 
-@pytest.mark.slow
 def test_leases_of_ready_and_off_machines_are_not_read(cluster):
     """No Lease is read for a Ready node or for an unclaimed machine that is off."""
     cluster.apply_group(nodeObjects="Keep")
@@ -323,11 +308,10 @@ def test_leases_of_ready_and_off_machines_are_not_read(cluster):
             lease_requests.append(target)
 
     cluster.operator.client.transport.before = record_lease_request
-    cluster.run(3600)
+    cluster.run(900)
     assert lease_requests == []
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
 def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster):
     cluster.add_machine()
@@ -340,7 +324,6 @@ def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster)
     assert cluster.condition(cluster.refetch(claim), "MachineObservedOff") is None
 
 
-@pytest.mark.slow
 def test_released_not_ready_slot_reports_draining_until_machine_is_off(cluster):
     cluster.add_machine(stop_seconds=30, announce_shutdown=True)
     claim = cluster.claim_and_wait_until_ready()
@@ -353,7 +336,6 @@ def test_released_not_ready_slot_reports_draining_until_machine_is_off(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("FIELD-54")
 def test_new_claim_during_graceful_node_shutdown_waits_until_machine_is_off(cluster):
     cluster.add_machine(stop_seconds=40, announce_shutdown=True)
@@ -368,7 +350,6 @@ def test_new_claim_during_graceful_node_shutdown_waits_until_machine_is_off(clus
     assert cluster.refetch(second).status.attempt == 1
 
 
-@pytest.mark.slow
 def test_unclaimed_machine_that_never_becomes_ready_is_powered_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

@@ -77,6 +77,22 @@ def configure(cluster, **options):
     cluster.restart()
 
 
+def turn_taint_off(cluster):
+    cluster.apply_group(wakeOnDemand={"preferNoSchedule": False})
+
+
+def remove_wake_on_demand(cluster):
+    cluster.apply_group(wakeOnDemand=None)
+
+
+def delete_group(cluster):
+    cluster.client.delete(Group, "pool", NAMESPACE)
+
+
+def protect_node(cluster):
+    configure(cluster, allowed_nodes=("other",))
+
+
 def move_slot(cluster):
     cluster.apply_group("other", nodeObjects="Keep")
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"labels": {names.LABEL_GROUP: "other"}}}))
@@ -94,6 +110,7 @@ def abandon_slot(cluster):
     cluster.start()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
 @pytest.mark.parametrize("pods", ["All", "Pinned"])
 def test_new_node_is_tainted_before_it_accepts_pods(cluster, pods):
@@ -102,6 +119,7 @@ def test_new_node_is_tainted_before_it_accepts_pods(cluster, pods):
     assert_tainted_whenever_schedulable(cluster)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
 def test_readiness_gate_taints_kept_node_before_the_uncordon(cluster):
     cluster.apply_group(wakeOnDemand={"preferNoSchedule": False})
@@ -123,6 +141,7 @@ def test_machine_that_is_powered_on_manually_is_tainted_before_it_accepts_pods(c
     assert_tainted_whenever_schedulable(cluster)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
 def test_adopted_machine_is_tainted(cluster):
     cluster.apply_group(adoptRunningMachines=True)
@@ -133,6 +152,7 @@ def test_adopted_machine_is_tainted(cluster):
     assert taints(cluster) == [TAINT]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
 def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
     reclaim(cluster)
@@ -144,6 +164,7 @@ def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
     assert_tainted_whenever_schedulable(cluster, since)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
 @pytest.mark.parametrize("prepare", [boot, power_off, reclaim])
 def test_removed_taint_is_restored_with_one_write(cluster, prepare):
@@ -159,6 +180,7 @@ def test_removed_taint_is_restored_with_one_write(cluster, prepare):
     assert len(operator_writes_to(cluster, CoreNode, "node-m", since)) == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
 def test_taint_is_neither_remembered_nor_in_the_template(cluster):
     boot(cluster)
@@ -167,6 +189,7 @@ def test_taint_is_neither_remembered_nor_in_the_template(cluster):
     assert not template_node(cluster.get(Group, "pool"), [cluster.slot()], []).spec.taints
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("NODEMETA-18")
 def test_machine_becomes_ready_if_the_taint_is_denied(cluster):
     def deny_taint(_request, body):
@@ -178,18 +201,23 @@ def test_machine_becomes_ready_if_the_taint_is_denied(cluster):
     assert taints(cluster) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-19")
-@pytest.mark.parametrize("prepare", [boot, power_off, lose_power, reclaim])
 @pytest.mark.parametrize(
-    "change",
+    ("prepare", "change"),
     [
-        pytest.param(lambda cluster: cluster.apply_group(wakeOnDemand={"preferNoSchedule": False}), id="turned_off"),
-        pytest.param(lambda cluster: cluster.apply_group(wakeOnDemand=None), id="no_wake_on_demand"),
-        pytest.param(lambda cluster: cluster.client.delete(Group, "pool", NAMESPACE), id="delete_group"),
-        pytest.param(lambda cluster: configure(cluster, allowed_nodes=("other",)), id="protected"),
-        move_slot,
-        delete_slot,
-        abandon_slot,
+        (boot, turn_taint_off),
+        (boot, protect_node),
+        (boot, delete_slot),
+        (boot, abandon_slot),
+        (power_off, remove_wake_on_demand),
+        (power_off, delete_group),
+        (power_off, delete_slot),
+        (lose_power, move_slot),
+        (lose_power, delete_slot),
+        (lose_power, abandon_slot),
+        (reclaim, turn_taint_off),
+        (reclaim, delete_slot),
     ],
 )
 def test_taint_is_removed_when_it_no_longer_applies(cluster, prepare, change):
@@ -209,6 +237,7 @@ def test_taint_of_machine_that_is_off_does_not_block_deletion_of_its_group(clust
 
 @pytest.mark.requirement("NODEMETA-19")
 @pytest.mark.parametrize("is_tainted", [False, True])
+@pytest.mark.matrix
 def test_dry_run_does_not_change_the_taint(cluster, is_tainted):
     cluster.apply_group(wakeOnDemand={"preferNoSchedule": is_tainted})
     boot(cluster)

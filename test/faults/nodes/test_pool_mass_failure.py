@@ -33,6 +33,7 @@ def slots_with_machine_gone(cluster, claims):
     return [name for name, claim in claims.items() if cluster.reason(claim) == "MachineGone"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-219")
 def test_mass_failure_is_reported_and_clears_when_half_of_machines_return(cluster, outage_claims):
     assert "3 of 4 ready machines lost their heartbeat together" in mass_failure_condition(cluster).message
@@ -45,17 +46,15 @@ def test_mass_failure_is_reported_and_clears_when_half_of_machines_return(cluste
     assert all(cluster.phase(outage_claims[name]) == "ready" for name in SLOT_NAMES[:3])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-220")
-@pytest.mark.parametrize("restarted", [False, True])
-def test_suspect_pool_delays_and_staggers_claim_failures_but_not_user_requests(cluster, outage_claims, restarted):
+def test_suspect_pool_delays_and_staggers_claim_failures_but_not_user_requests(cluster, outage_claims):
     detected_at = cluster.seconds
     cluster.delete_claim(outage_claims["m0"])
     spare_claim = cluster.create_claim("spare")
     cluster.until("startup is not delayed", lambda: cluster.phase(spare_claim) == "ready", within=300)
     cluster.until("off", lambda: job_commands(cluster, "m0") == ["on", "off"], within=300)
-    if restarted:
-        cluster.restart()
+    cluster.restart()
     window = cluster.settings.boot_window()
     cluster.run(2 * window - (cluster.seconds - detected_at) - 30)
     assert slots_with_machine_gone(cluster, outage_claims) == [], "each claim's grace period follows the pool's delay"
@@ -82,7 +81,7 @@ def boot_and_cut_power(cluster, count):
     return claims
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-221", "FIELD-146")
 def test_remaining_machines_get_full_grace_period_when_half_return(cluster):
     claims = boot_and_cut_power(cluster, 6)
@@ -103,6 +102,11 @@ def test_remaining_machines_get_full_grace_period_when_half_return(cluster):
 @pytest.mark.requirement("CLAIM-220", "FIELD-146")
 def test_claim_failures_are_staggered_despite_frequent_resyncs(cluster):
     claims = boot_and_cut_power(cluster, 5)
+    cluster.until("suspect", lambda: mass_failure_condition(cluster))
+    for _ in range(20):  # Until 30 seconds before the first claim may fail.
+        cluster.operator.resync()
+        cluster.run((2 * cluster.settings.boot_window() - 30) / 20)
+    assert slots_with_machine_gone(cluster, claims) == []
     failed_at = {}
     while len(failed_at) < 5:
         assert cluster.seconds < 3000

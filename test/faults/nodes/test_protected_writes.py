@@ -60,6 +60,7 @@ def reclaim(cluster):
     ],
     ids=["role", "marker", "name"],
 )
+@pytest.mark.matrix
 def test_slot_claim_and_reclaim_write_nothing_to_a_protected_node(cluster, labels, options):
     configure(cluster, **{"allow_control_plane": False} | options)
     cluster.create_namespace(names.AGENT_NAMESPACE)
@@ -93,6 +94,7 @@ def test_operators_own_node_gets_no_labels_or_taints(cluster):
 @pytest.mark.requirement("SEC-402")
 @pytest.mark.parametrize("busy_with", ["drain", "reclaim"])
 @pytest.mark.parametrize("cause", ["role", "name"])
+@pytest.mark.matrix
 def test_node_that_becomes_protected_loses_only_the_operators_cordon_and_taints(cluster, busy_with, cause):
     cluster.add_machine(boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
@@ -136,6 +138,7 @@ def test_cluster_api_backend_keeps_a_protected_node_and_ignores_a_forged_record(
         assert operator_writes_to(cluster, Pod, "etcd") == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-407")
 def test_worker_that_registers_with_a_control_plane_marker_is_still_powered_off(cluster):
     cluster.add_machine(boot_seconds=3)
@@ -148,6 +151,7 @@ def test_worker_that_registers_with_a_control_plane_marker_is_still_powered_off(
     assert job_commands(cluster) == ["on", "off", "on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-408")
 def test_node_that_registers_again_without_a_claim_gets_the_restricted_label(cluster):
     cluster.add_machine(boot_seconds=3, slot={"killIfCommands": ["steam"]})
@@ -170,6 +174,7 @@ def test_reclaim_taints_a_node_that_has_no_room_for_another_annotation(cluster):
     assert (names.TAINT_RECLAIMED, "NoExecute") in {(taint.key, taint.effect) for taint in cluster.node().spec.taints}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-409")
 def test_mirror_pod_with_the_labels_of_a_job_does_not_block_another_machine(cluster):
     cluster.add_machine(boot_seconds=3)
@@ -179,6 +184,7 @@ def test_mirror_pod_with_the_labels_of_a_job_does_not_block_another_machine(clus
     assert operator_writes_to(cluster, Pod, "decoy") == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-410")
 def test_node_with_a_restricted_label_is_kept_and_the_label_is_not_remembered(cluster):
     cluster.add_machine(boot_seconds=3)

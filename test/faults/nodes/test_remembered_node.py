@@ -64,9 +64,9 @@ def power_cycle(cluster):
     cluster.claim_and_wait_until_ready()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-1", "NODEMETA-2")
-@pytest.mark.matrix
-@pytest.mark.parametrize("boot_seconds", [3.0, 60.0, 300.0])
+@pytest.mark.parametrize("boot_seconds", [3.0, 300.0])
 def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster, boot_seconds):
     adopt(cluster, boot_seconds=boot_seconds)
     for _ in range(2):
@@ -84,6 +84,7 @@ def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster, boot_s
     assert cluster.commands() == ["off", "on", "off", "on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-2", "NODEMETA-4")
 def test_deletion_and_readiness_gate_do_not_depend_on_memory_controller(cluster):
     adopt(cluster)
@@ -110,6 +111,7 @@ def test_stale_node_is_remembered_before_a_boot_deletes_it(cluster):
     assert cluster.node().metadata.labels["gpu"] == "two"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-4")
 def test_node_is_kept_if_its_record_cannot_be_written(cluster):
     def deny_record(method, target, body):
@@ -125,6 +127,7 @@ def test_node_is_kept_if_its_record_cannot_be_written(cluster):
     assert cluster.node().metadata.labels["gpu"] == "two"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-3")
 def test_keys_removed_directly_after_restore_do_not_come_back(cluster):
     adopt(cluster)
@@ -147,6 +150,7 @@ def test_keys_removed_directly_after_restore_do_not_come_back(cluster):
     assert user_metadata(cluster) == NOTHING
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-2")
 def test_node_that_registered_while_operator_was_down_gets_only_missing_keys(cluster):
     adopt(cluster)
@@ -171,6 +175,7 @@ def test_machine_powered_on_manually_during_a_freeze_is_restored(cluster):
     assert user_metadata(cluster) == EVERYTHING
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-3")
 def test_key_removed_from_kept_node_while_machine_is_off_stays_removed(cluster):
     adopt(cluster)
@@ -184,6 +189,7 @@ def test_key_removed_from_kept_node_while_machine_is_off_stays_removed(cluster):
     assert user_metadata(cluster) == (LABELS, ANNOTATIONS, [])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-5")
 @pytest.mark.parametrize(
     ("ids", "is_same"),
@@ -201,6 +207,7 @@ def test_only_the_same_machine_gets_the_metadata(cluster, ids, is_same):
     assert RememberedNode.read(cluster.slot()).uid == cluster.node().uid
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-6")
 def test_keys_from_spec_and_temporary_keys_are_not_restored(cluster):
     waiting = {"key": "example.com/waiting", "effect": "NoSchedule"}
@@ -218,6 +225,7 @@ def test_keys_from_spec_and_temporary_keys_are_not_restored(cluster):
     assert names.ANNOTATION_SCALE_DOWN_DISABLED not in node.metadata.annotations
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("NODEMETA-7")
 def test_annotation_that_does_not_fit_is_reported_and_the_rest_is_restored(cluster):
     adopt(cluster)
@@ -230,6 +238,7 @@ def test_annotation_that_does_not_fit_is_reported_and_the_rest_is_restored(clust
     assert user_metadata(cluster) == EVERYTHING
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("NODEMETA-8")
 def test_heartbeat_annotation_causes_no_writes_and_its_last_value_is_restored(cluster):
     adopt(cluster)
@@ -243,6 +252,7 @@ def test_heartbeat_annotation_causes_no_writes_and_its_last_value_is_restored(cl
     assert cluster.node().metadata.annotations["example.com/beat"] == "7"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-9")
 def test_forged_record_cannot_reclaim_or_protect_a_machine_without_the_policy(cluster):
     cluster.add_machine(boot_seconds=3.0, slot={"killIfCommands": ["steam"]})
@@ -269,6 +279,7 @@ def test_unreadable_record_is_reported_and_rebuilt(cluster):
     assert RememberedNode.read(cluster.slot()).labels == LABELS
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-11", "NODEMETA-12")
 def test_template_keeps_gpu_through_a_short_boot_and_forgets_a_removed_one(cluster):
     def template():

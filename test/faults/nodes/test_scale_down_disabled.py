@@ -37,16 +37,15 @@ def annotations_during_claim(cluster, call):
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-223")
-@pytest.mark.parametrize("call", [Call.MANUAL, Call.SCHEDULE])
-def test_annotation_is_removed_when_autoscaler_claims_kept_node(suspending_cluster, call):
-    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, SET_BY_OPERATOR}
+def test_annotation_is_removed_when_autoscaler_claims_kept_node(suspending_cluster):
+    assert annotations_during_claim(suspending_cluster, Call.MANUAL) == {DISABLED, SET_BY_OPERATOR}
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
-    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, SET_BY_OPERATOR}
+    assert annotations_during_claim(suspending_cluster, Call.SCHEDULE) == {DISABLED, SET_BY_OPERATOR}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-223")
 def test_annotation_set_by_user_is_kept(suspending_cluster):
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
@@ -56,6 +55,7 @@ def test_annotation_set_by_user_is_kept(suspending_cluster):
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == {DISABLED}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-25")
 def test_schedule_disables_scale_down_for_autoscaler_claim(suspending_cluster):
     suspending_cluster.claim_and_wait_until_ready(call=Call.INCREASE_SIZE)

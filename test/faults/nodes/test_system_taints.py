@@ -11,7 +11,7 @@ def usable_condition(cluster, machine="m"):
     return next(entry for entry in cluster.slot(machine).status.conditions if entry.type == "Usable")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-18")
 @pytest.mark.parametrize("started_by", ["boot", "adopted", "manual"])
 def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_id(cluster, started_by):
@@ -45,7 +45,7 @@ def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_i
     assert cluster.commands() == (["on"] if started_by == "boot" else [])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-49")
 def test_provider_uses_claim_id_until_node_has_provider_id_then_accepts_both(cluster):
     CloudController(cluster, after=60)
@@ -74,7 +74,7 @@ def test_provider_uses_claim_id_until_node_has_provider_id_then_accepts_both(clu
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_claim_fails_and_names_taint_if_cloud_controller_never_initializes_node(cluster):
     cluster.add_machine(taints=(UNINITIALIZED_TAINT,))
     claim = cluster.create_claim()
@@ -84,7 +84,7 @@ def test_claim_fails_and_names_taint_if_cloud_controller_never_initializes_node(
     cluster.until("off", lambda: cluster.power() == "off")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-28")
 def test_startup_waits_while_node_network_is_unavailable(cluster):
     cluster.add_machine()
@@ -101,7 +101,7 @@ def test_startup_waits_while_node_network_is_unavailable(cluster):
     assert cluster.slot().status.phase == "ready"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-47")
 def test_network_loss_on_ready_node_is_reported_without_power_command(cluster):
     cluster.add_machine()
@@ -110,7 +110,7 @@ def test_network_loss_on_ready_node_is_reported_without_power_command(cluster):
     cluster.run(5)
     assert cluster.slot().status.phase == "booting"
     assert "network-unavailable" in usable_condition(cluster).message
-    cluster.run(7200)
+    cluster.run(1900)
     assert cluster.phase(claim) == "ready"
     cluster.set_node_condition("NetworkUnavailable", "False")
     cluster.run(5)
@@ -118,7 +118,7 @@ def test_network_loss_on_ready_node_is_reported_without_power_command(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_new_node_with_disk_pressure_becomes_ready(cluster):
     key = "example.com/starting"
     cluster.apply_group(nodeReadinessTaints=[{"key": key, "effect": "NoExecute"}])
@@ -131,7 +131,7 @@ def test_new_node_with_disk_pressure_becomes_ready(cluster):
     assert "node.kubernetes.io/disk-pressure" in {taint.key for taint in cluster.node().spec.taints}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-29")
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
 def test_pool_waits_for_cilium_taint_with_either_effect_by_default(cluster, effect):

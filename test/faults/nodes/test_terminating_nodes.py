@@ -34,7 +34,7 @@ def leave_terminating_node(cluster):
     assert cluster.node().deleting
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-105")
 def test_startup_waits_until_terminating_node_is_gone(cluster):
     leave_terminating_node(cluster)
@@ -57,7 +57,7 @@ def test_startup_waits_until_terminating_node_is_gone(cluster):
     assert cluster.commands() == ["on", "off", "on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_waiting_for_terminating_node_causes_no_writes(cluster):
     leave_terminating_node(cluster)
     cluster.run(600)
@@ -67,6 +67,7 @@ def test_waiting_for_terminating_node_causes_no_writes(cluster):
     assert operator_writes == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-48")
 def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer(cluster):
     leave_terminating_node(cluster)
@@ -80,6 +81,7 @@ def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_blocked_deletion_of_stale_node_is_reported_as_waiting(cluster):
     """After a power loss, the Node object stays until the next startup deletes it."""
     cluster.add_machine()
@@ -97,8 +99,8 @@ def test_blocked_deletion_of_stale_node_is_reported_as_waiting(cluster):
     assert cluster.commands()[-1] == "on"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("node_outcome", ["is replaced", "stays"])
+@pytest.mark.matrix
 def test_claim_does_not_become_ready_while_node_is_terminating(cluster, node_outcome):
     cluster.add_machine(boot_seconds=20)
     claim = cluster.create_claim()
@@ -121,14 +123,14 @@ def test_claim_does_not_become_ready_while_node_is_terminating(cluster, node_out
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-48")
 def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     set_node_finalizers(cluster, FOREIGN_FINALIZER)
     cluster.client.delete(CoreNode, "node-m")
-    cluster.run(3600)
+    cluster.run(1900)
     assert cluster.phase(claim) == "ready"
     assert cluster.slot().status.phase == "booting"
     assert usable_condition(cluster).reason == "NodeBeingDeleted"
@@ -138,6 +140,7 @@ def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluste
     assert cluster.power() == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-109")
 def test_slot_with_terminating_node_is_chosen_last_for_scale_up(cluster):
     leave_terminating_node(cluster)

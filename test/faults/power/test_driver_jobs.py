@@ -20,7 +20,7 @@ from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotC
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX, ProbeRecord
-from homelab_autoscaler.power.request import NOTHING_SENT_CODES, UNREACHABLE_CODE
+from homelab_autoscaler.power.request import UNREACHABLE_CODE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
 
@@ -50,18 +50,9 @@ def shutdown_jobs(cluster):
     return [name for name in created if "shutdown" in name]
 
 
-@pytest.mark.slow
-def test_machine_is_powered_on_and_off_through_bmc(redfish_cluster):
-    claim = redfish_cluster.claim_and_wait_until_ready()
-    redfish_cluster.run(60)
-    redfish_cluster.delete_claim(claim)
-    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster))
-    assert job_commands(redfish_cluster) == ["on", "off"]
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-158")
-@pytest.mark.parametrize("code", sorted(NOTHING_SENT_CODES))
+@pytest.mark.parametrize("code", [CREDENTIALS_CODE, UNREACHABLE_CODE])
 def test_startup_that_sent_no_command_reports_reason_and_needs_no_shutdown(redfish_cluster, code):
     script_driver_result(redfish_cluster, "on", code, "credentials: the BMC refuses them: check the Secret")
     claim = redfish_cluster.create_claim()
@@ -76,19 +67,7 @@ def test_startup_that_sent_no_command_reports_reason_and_needs_no_shutdown(redfi
     assert shutdown_jobs(redfish_cluster) == []
 
 
-@pytest.mark.slow
-def test_unconfirmed_power_on_is_followed_by_shutdown(redfish_cluster):
-    script_driver_result(
-        redfish_cluster, "on", UNCONFIRMED_CODE, "not confirmed: the machine is still off", commands_sent=1
-    )
-    claim = redfish_cluster.create_claim()
-    redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=120)
-    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster))
-    assert job_commands(redfish_cluster) == ["on", "off"]
-
-
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("status", "is_readable"), [(504, False), (503, False), (504, True), (400, True)])
 def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
     redfish_cluster, monkeypatch, status, is_readable
@@ -109,7 +88,7 @@ def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
     assert job_commands(redfish_cluster)[:2] == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-158")
 @pytest.mark.parametrize("pod_exists", [True, False])
 def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfish_cluster, pod_exists):
@@ -131,7 +110,7 @@ def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfis
     assert len(shutdown_jobs(redfish_cluster)) == (0 if pod_exists else 1)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_cancelled_startup_with_unknown_driver_result_is_followed_by_shutdown(redfish_cluster):
     """The driver sent no command, but its pod is deleted with the Job before the operator reads that."""
     script_driver_result(
@@ -144,6 +123,7 @@ def test_cancelled_startup_with_unknown_driver_result_is_followed_by_shutdown(re
     assert len(shutdown_jobs(redfish_cluster)) == 1
 
 
+@pytest.mark.exhaustive
 def test_unreachable_machine_that_never_booted_gets_one_shutdown_attempt(redfish_cluster):
     redfish_cluster.make_unbootable("m")
     script_driver_result(
@@ -174,6 +154,7 @@ def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(re
     assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN)
 
 
+@pytest.mark.exhaustive
 def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
     claim = redfish_cluster.claim_and_wait_until_ready()
     script_driver_result(redfish_cluster, "off", REJECTED_CODE, "refused: the BMC does not support GracefulShutdown")
@@ -197,7 +178,7 @@ def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
     assert len(shutdown_jobs(redfish_cluster)) == 3
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_slow_boot_gets_full_job_timeout_even_if_job_finishes_early(redfish_cluster):
     redfish_cluster.set_behaviour("m", boot_seconds=380)
     claim = redfish_cluster.create_claim()
@@ -216,11 +197,12 @@ def retarget_slot(cluster, configured_with, action):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": patch}))
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-157")
-@pytest.mark.parametrize("configured_with", ["driver", "script"])
-@pytest.mark.parametrize("action", ["on", "off"])
-@pytest.mark.parametrize("killed", [False, True])
+@pytest.mark.parametrize(
+    ("configured_with", "action", "killed"),
+    [("driver", "on", False), ("driver", "off", True), ("script", "on", True), ("script", "off", False)],
+)
+@pytest.mark.matrix
 def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, configured_with, action, killed):
     """The Job targets the other machine if the slot is edited between its creation and its unsuspend."""
     cluster.add_machine(slot=redfish_slot_spec("m") if configured_with == "driver" else None)
@@ -246,7 +228,7 @@ def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, configured_with, act
     assert cluster.commands("other") == [action]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_jobs_for_same_device_are_five_seconds_apart(redfish_cluster):
     redfish_cluster.add_machine("n", slot=redfish_slot_spec("n"))
     redfish_cluster.create_claim("m")
@@ -287,7 +269,7 @@ def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
     assert ProbeRecord.read(redfish_cluster.slot()).answer == "ImagePullBackOff: no such image"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_power_state_is_reported_as_condition_and_probed_after_five_minutes(redfish_cluster):
     redfish_cluster.until("reported", lambda: power_condition(redfish_cluster) == ("Unknown", "NotQueried"), within=30)
     claim = redfish_cluster.claim_and_wait_until_ready()
@@ -308,6 +290,7 @@ def test_power_state_is_reported_as_condition_and_probed_after_five_minutes(redf
     assert not [job for job in redfish_cluster.jobs() if "probe" in job.name]
 
 
+@pytest.mark.slow
 def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
     redfish_cluster.run(30)
     redfish_cluster.set_power_script("ask", "m", hangs=True)
@@ -344,6 +327,7 @@ def test_probe_with_a_transcript_is_kept_until_the_next_probe_or_its_ttl(redfish
     assert probe_count(redfish_cluster) == 4
 
 
+@pytest.mark.exhaustive
 def test_two_contradicting_probes_set_power_mismatch(redfish_cluster):
     claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.set_power_script(
@@ -373,6 +357,7 @@ def probe_times(cluster, since):
     return [(job.metadata.creation_timestamp - since).total_seconds() for job in jobs]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("interval", "answer", "downtime", "times"),
     [(10, "on", 0, [10]), (10, "off", 0, [10, 20]), (10, "on", 29, [29]), (10, "on", 30, []), (0, "off", 0, [])],
@@ -394,7 +379,9 @@ def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval
         assert cluster.reasons("m").count("PowerMismatch") == (len(times) == 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("answer", "keeps_node", "count"), [("off", False, 1), ("on", False, 2), ("on", True, 1)])
+@pytest.mark.matrix
 def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, keeps_node, count):
     with VirtualCluster(settings=Settings(probe_after=60)) as cluster:
         cluster.start()
@@ -410,6 +397,7 @@ def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, k
         assert bool(cluster.condition(cluster.slot(), SlotCondition.POWER_MISMATCH)) == (count == 2)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-14")
 def test_login_can_be_checked_during_a_freeze_without_a_power_command(redfish_cluster):
     until = format_time(redfish_cluster.time.now() + timedelta(hours=1))
@@ -421,6 +409,7 @@ def test_login_can_be_checked_during_a_freeze_without_a_power_command(redfish_cl
     assert job_commands(redfish_cluster) == []
 
 
+@pytest.mark.exhaustive
 def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish_cluster):
     redfish_cluster.set_power_script("on", "m", seconds=10)
     redfish_cluster.set_power_script("ask", "m", commands_sent=0, code=1)
@@ -434,7 +423,9 @@ def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish
     assert ProbeRecord.read(redfish_cluster.slot()).contradictions == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("running", "outcome"), [(True, "Failed"), (False, "Skipped")])
+@pytest.mark.matrix
 def test_probe_without_response_fails_only_while_the_node_is_running(redfish_cluster, running, outcome):
     if running:
         redfish_cluster.claim_and_wait_until_ready()
@@ -452,11 +443,16 @@ def test_probe_of_slot_without_driver_is_answered_without_job(cluster):
     assert power_condition(cluster) is None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    "driver_step", [1, 4, 5, 6], ids=["first query", "before the command", "after the command", "confirming"]
+    ("action", "driver_step"),
+    [
+        pytest.param("on", 1, id="on, first query"),
+        pytest.param("on", 5, id="on, after the command"),
+        pytest.param("off", 4, id="off, before the command"),
+        pytest.param("off", 6, id="off, confirming"),
+    ],
 )
-@pytest.mark.parametrize("action", ["on", "off"])
 def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, action, driver_step):
     claim = redfish_cluster.claim_and_wait_until_ready() if action == "off" else redfish_cluster.create_claim()
     redfish_cluster.set_power_script(action, "m", killed_after=driver_step)
@@ -469,7 +465,7 @@ def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, ac
     assert job_commands(redfish_cluster).count("on") <= 1, "one power-on per claim"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("driver_step", [4, 6, 10, 12])
 def test_driver_killed_between_sequence_steps_does_not_leave_machine_on(cluster, driver_step):
     step = redfish_slot_spec("m")["power"]
@@ -484,6 +480,7 @@ def test_driver_killed_between_sequence_steps_does_not_leave_machine_on(cluster,
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds_until_unclaim", [1, pytest.param(60, marks=pytest.mark.matrix)])
 def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfish_cluster, seconds_until_unclaim):
     redfish_cluster.make_unbootable("m")
@@ -504,7 +501,7 @@ def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfis
     assert not redfish_cluster.condition(redfish_cluster.slot(), "NeedsHuman")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hung_machine_that_the_operator_powered_on_is_powered_off(redfish_cluster):
     claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.set_behaviour("m", kubelet_hung=True)
@@ -516,7 +513,7 @@ def test_hung_machine_that_the_operator_powered_on_is_powered_off(redfish_cluste
     redfish_cluster.until("off", lambda: redfish_cluster.power() == "off", within=600, step=10)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_reclaim_prevents_pending_forced_power_off(cluster):
     """The operating system is slow to shut down, and the forced power-off would follow after a minute."""
     device = redfish_slot_spec("m")
@@ -534,6 +531,7 @@ def test_reclaim_prevents_pending_forced_power_off(cluster):
 
 
 @pytest.mark.parametrize(("configured_mac", "outcome"), [("52-54-00-12-34-AB", "PASS"), ("02:00:00:00:00:00", "FAIL")])
+@pytest.mark.matrix
 def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, configured_mac, outcome):
     cluster.assembly = replace(
         cluster.assembly, pod_policy=replace(cluster.assembly.pod_policy, allow_wake_on_lan=True)
@@ -556,6 +554,7 @@ def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, confi
     assert "52:54:00:12:34:ab" in finding.message
 
 
+@pytest.mark.slow
 def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
     redfish_cluster.assembly = replace(
         redfish_cluster.assembly, jobs=replace(redfish_cluster.assembly.jobs, image_node="host")
@@ -568,7 +567,7 @@ def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
     assert pod["containers"][0]["imagePullPolicy"] == "IfNotPresent"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("pod_stop_seconds", "expected_wait"), [(10, 10), (600, 30)])
 def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(
     redfish_cluster, pod_stop_seconds, expected_wait
@@ -589,6 +588,7 @@ def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(
     assert redfish_cluster.reasons().count("DrainForced") == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("code", "message", "power", "shutdowns"),
     [

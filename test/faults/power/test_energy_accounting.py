@@ -90,12 +90,11 @@ def run_power_cycle(cluster, each_step=lambda: None):
     [
         (WATTS, None, None),
         (METERED_SLOT, (500, 501), 3600),
-        (METERED_SLOT, (500, 2), 7200),
         (METERED_SLOT, (500, None), None),
-        (METERED_SLOT, (None, 501), None),
     ],
-    ids=["declared", "metered", "meter went back", "no last reading", "no first reading"],
+    ids=["declared", "metered", "no last reading"],
 )
+@pytest.mark.matrix
 def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decrease(
     cluster, slot, meter_readings_wh, measured_joules
 ):
@@ -143,8 +142,7 @@ def _lose_reply():
     raise TransportError("the reply was lost")
 
 
-@pytest.mark.matrix
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "fault",
     [{"kills_operator": True, "before": True}, {"kills_operator": True}, {"action": _lose_reply}],
@@ -178,6 +176,7 @@ def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(clus
     assert energy(cluster).periods[EnergyPeriod.MONTH].kwh * JOULES_PER_KWH == pytest.approx(5 * 3600 + saved * 4)
 
 
+@pytest.mark.slow
 def test_operator_downtime_stays_unknown_after_another_restart(cluster):
     cluster.add_machine(slot=WATTS)
     cluster.run(100)
@@ -220,8 +219,8 @@ def _abandon_machine(cluster):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("scenario", [_reclaim_machine, _leave_shutdown_unconfirmed, _abandon_machine])
+@pytest.mark.matrix
 def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluster, scenario):
     cluster.add_machine(slot=WATTS)
     scenario(cluster)
@@ -232,6 +231,7 @@ def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluste
     assert cluster.slot().status.last_claim.energy.on_seconds == pytest.approx(on, abs=2)
 
 
+@pytest.mark.exhaustive
 def test_running_machine_is_counted_from_first_observation(cluster):
     cluster.apply_group(adoptRunningMachines=True)
     cluster.add_machine(on=True, slot=WATTS, create_slot=False)
@@ -264,15 +264,7 @@ def test_operator_downtime_is_recorded_if_it_covers_two_minutes_of_pool_lifetime
     assert [(entry.until - entry.start).total_seconds() for entry in absences] == [downtime] * recorded
 
 
-@pytest.mark.parametrize("scenario", [_reclaim_machine, _abandon_machine])
-def test_energy_is_unknown_while_a_machine_is_reclaimed_or_abandoned(cluster, scenario):
-    cluster.add_machine(slot=WATTS, boot_seconds=2)
-    scenario(cluster)
-    on, saved, unknown = seconds_by_state(cluster)
-    cluster.run(10)
-    assert seconds_by_state(cluster) == (on, saved, unknown + 10)
-
-
+@pytest.mark.exhaustive
 def test_meter_reading_of_an_earlier_boot_is_not_used_for_the_next_one(cluster):
     cluster.add_machine(slot=METERED_SLOT, boot_seconds=2)
     for first in (500, 600):

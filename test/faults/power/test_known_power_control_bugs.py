@@ -13,7 +13,7 @@ from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.runtime.errors import TransportError
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-182", "STATE-38", "STATE-137", "FAULT-46", "FIELD-46")
 def test_machine_is_not_considered_off_when_power_off_is_only_accepted(cluster):
     cluster.add_machine(stop_seconds=65)
@@ -30,7 +30,7 @@ def test_machine_is_not_considered_off_when_power_off_is_only_accepted(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-82", "FAULT-71", "FIELD-47")
 @pytest.mark.parametrize(
     ("command", "script", "firmware"),
@@ -69,18 +69,7 @@ def test_exit_code_and_observed_power_state_decide_the_result(cluster, command, 
     assert cluster.slot().status.phase == "off"
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-91", "FAULT-45", "FIELD-49")
-def test_ignored_power_on_is_attempted_three_times(cluster):
-    cluster.add_machine(power_on="lie")
-    granted = cluster.run_autoscaler(1, 1200)
-    assert granted == 3
-    assert cluster.commands().count("on") == 3
-    assert cluster.slot().status.last_claim.attempt == 3
-    assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED)
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-27", "FIELD-50")
 def test_unreadable_node_is_not_considered_off_or_deleted(cluster):
     """The power state is derived from the API server, so API errors must not change it."""
@@ -101,7 +90,7 @@ def _fail_writes_and_lease_reads(method, target, _body):
         raise TransportError(f"{method} {target}: no response", sent=False)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-55")
 def test_slot_reports_needs_human_when_shutdown_script_keeps_failing(cluster):
     cluster.add_machine()
@@ -116,7 +105,7 @@ def test_slot_reports_needs_human_when_shutdown_script_keeps_failing(cluster):
     assert cluster.power() == "up"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-70", "FIELD-56")
 def test_boots_that_fail_immediately_back_off(cluster):
     cluster.add_machine()
@@ -128,7 +117,7 @@ def test_boots_that_fail_immediately_back_off(cluster):
     assert power_on_times[3] - power_on_times[2] >= timedelta(seconds=1700), "about 30 minutes between the rounds"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-62", "STATE-59", "STATE-159", "FIELD-57")
 def test_claim_created_during_shutdown_waits_without_using_an_attempt(cluster):
     cluster.add_machine(stop_seconds=20)
@@ -155,7 +144,7 @@ def assert_jobs_never_overlap(cluster):
             ended.update(job.name for job in cluster.jobs() if job.finished)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-41", "STATE-31", "FAULT-47", "FIELD-60")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_manually_started_machine_is_drained_before_power_off(cluster, adopt):
@@ -175,6 +164,7 @@ def test_manually_started_machine_is_drained_before_power_off(cluster, adopt):
     cluster.until("clean", lambda: cluster.get(CoreNode, "node-m", None) is None)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-61")
 def test_claim_becomes_ready_when_machine_is_started_manually_during_boot(cluster):
     cluster.add_machine()
@@ -190,7 +180,7 @@ def test_claim_becomes_ready_when_machine_is_started_manually_during_boot(cluste
     assert found.status.job_name
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-62")
 def test_repeated_wake_packets_count_as_one_attempt(cluster):
     cluster.add_machine(power_on="lie")
@@ -203,8 +193,8 @@ def test_repeated_wake_packets_count_as_one_attempt(cluster):
     assert cluster.refetch(claim).status.attempt == 1
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("FIELD-63")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("STATE-91", "FAULT-45", "FIELD-49", "FIELD-63")
 def test_another_slot_is_used_when_machine_does_not_wake(cluster):
     cluster.add_machine("a", slot={"pricing": {"hourlyRate": "0.01"}})
     cluster.add_machine("b", slot={"pricing": {"hourlyRate": "0.02"}})
@@ -216,11 +206,12 @@ def test_another_slot_is_used_when_machine_does_not_wake(cluster):
     assert cluster.power("b") == "up", "the first failure is enough"
     cluster.run_autoscaler(2, 1600)
     assert cluster.commands("a").count("on") == 1 + 3, "the first boot and three failed ones"
+    assert cluster.slot("a").status.last_claim.attempt == 3
     condition = cluster.condition(cluster.slot("a"), SlotCondition.EXHAUSTED)
     assert "3 boots failed in a row" in condition.message
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-83", "CLAIM-148", "FAULT-69", "FIELD-64")
 def test_hanging_bmc_does_not_delay_other_slots(cluster):
     cluster.add_machine("a")

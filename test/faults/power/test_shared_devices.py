@@ -83,7 +83,7 @@ def test_slot_recovers_when_the_other_slot_is_changed(cluster):
     assert invalid(cluster, "copy") is None
 
 
-@pytest.mark.matrix(short=1)
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("recorded", [False, True])
 def test_edited_older_slot_does_not_power_off_the_other_machine(cluster, recorded):
     claims = contest_between_running_machines(cluster, recorded=recorded)
@@ -101,7 +101,8 @@ def test_edited_older_slot_does_not_power_off_the_other_machine(cluster, recorde
     assert cluster.power("new") == "up"
 
 
-@pytest.mark.matrix(short=1)
+@pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize("deleted", ["old", "new"])
 @pytest.mark.parametrize("recorded", [False, True])
 def test_contested_slot_is_deleted_without_a_shutdown(cluster, recorded, deleted):
@@ -118,7 +119,7 @@ def test_contested_slot_is_deleted_without_a_shutdown(cluster, recorded, deleted
     assert [claim.uid for claim in cluster.claims() if claim.holds_machine] == [claims[remaining].uid]
 
 
-@pytest.mark.matrix(short=1)
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("how", ["delete", "remove finalizer", "operator down"])
 @pytest.mark.parametrize("recorded", [False, True])
 def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, recorded, how):

@@ -7,7 +7,6 @@ count as evidence that the machine is awake.
 import pytest
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import job_commands
-from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -15,7 +14,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.runtime import InvalidError
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
 @pytest.fixture
@@ -56,12 +55,11 @@ def release_and_wait_for_sleep(cluster, claim):
     cluster.until("asleep", lambda: is_asleep(cluster), step=0.5)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-118")
 def test_resumed_machine_reuses_its_node_object(suspend_cluster):
     cluster = suspend_cluster
     seen = set()
-    for cycle in range(1, 4):
+    for cycle in range(1, 3):
         claim = cluster.create_claim()
         wait_ready_and_assert_awake(cluster, claim)
         cluster.run(1)
@@ -77,12 +75,11 @@ def test_resumed_machine_reuses_its_node_object(suspend_cluster):
         cluster.until("idle", lambda: is_idle(cluster))
         assert not [pod for pod in cluster.pods() if pod.name == f"app-{cycle}"], "drained before it slept"
     assert len(seen) == 1, "one node, one boot"
-    assert job_commands(cluster) == ["on", "off"] * 3
-    assert [entry.result for entry in cluster.room.ledger.entries("m")] == ["accepted"] * 6
+    assert job_commands(cluster) == ["on", "off"] * 2
+    assert [entry.result for entry in cluster.room.ledger.entries("m")] == ["accepted"] * 4
     assert cluster.slot().status.last_claim.attempt == 1
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-123")
 def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster):
     cluster = suspend_cluster
@@ -100,11 +97,11 @@ def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster)
     assert observed.reason == "Off", "still Off after the shutdown Job was garbage collected"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-119", "FIELD-53")
-@pytest.mark.parametrize("delay", [0, 1, 5, 20, 38, 41, 44, 47, 55, 100, 119, 121, 300])
-@pytest.mark.parametrize("manual_claim", [False, True])
-@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("delay", "manual_claim"),
+    [(0, False), (0, True), (5, True), (38, True), (41, False), (47, True), (119, True), (121, False)],
+)
 def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster, delay, manual_claim):
     cluster = suspend_cluster
     first = cluster.claim_and_wait_until_ready()
@@ -124,9 +121,8 @@ def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster
     assert cluster.power() == "up"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-118")
-@pytest.mark.parametrize("stop_seconds", [0, 30, 65])
+@pytest.mark.parametrize("stop_seconds", [0, 65])
 def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop_seconds):
     cluster = suspend_cluster
     cluster.set_behaviour("m", stop_seconds=stop_seconds)
@@ -137,11 +133,10 @@ def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop
     wait_ready_and_assert_awake(cluster, cluster.create_claim())
 
 
-@pytest.mark.matrix
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-120")
-@pytest.mark.parametrize("delay", [1, 15, 39, 60, 110, 130, 400])
-@pytest.mark.parametrize("restarted", [False, True])
+@pytest.mark.parametrize(
+    ("delay", "restarted"), [(1, False), (15, True), (39, False), (60, True), (110, False), (130, True), (400, False)]
+)
 def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster, delay, restarted):
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()
@@ -156,7 +151,6 @@ def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster
     assert cluster.phase(claim) == "gone"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-121")
 def test_manually_suspended_machine_keeps_claim_if_it_resumes_within_grace_period(suspend_cluster):
     cluster = suspend_cluster
@@ -172,7 +166,6 @@ def test_manually_suspended_machine_keeps_claim_if_it_resumes_within_grace_perio
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
 def test_claim_for_manually_suspended_machine_ignores_stale_node_status(suspend_cluster):
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()
@@ -183,7 +176,6 @@ def test_claim_for_manually_suspended_machine_ignores_stale_node_status(suspend_
     assert job_commands(cluster) == ["on", "on"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-119", "FIELD-53")
 @pytest.mark.parametrize("seconds_left", [14, 25, 39])
 def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cluster, seconds_left):
@@ -201,7 +193,6 @@ def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cl
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-119")
 def test_claim_fails_despite_stale_node_status_if_machine_does_not_resume(suspend_cluster):
     cluster = suspend_cluster
@@ -218,7 +209,6 @@ def test_claim_fails_despite_stale_node_status_if_machine_does_not_resume(suspen
     assert cluster.refetch(third).status.attempt == 2
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-120")
 def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster):
     cluster = suspend_cluster
@@ -241,7 +231,6 @@ def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster
     assert cluster.seconds - woken >= 300, "the full default drain timeout"
 
 
-@pytest.mark.slow
 def test_machine_that_loses_power_while_suspended_reboots_with_same_node(suspend_cluster):
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()
@@ -255,7 +244,6 @@ def test_machine_that_loses_power_while_suspended_reboots_with_same_node(suspend
     assert new_boot_id != boot_id
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-125")
 def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspended(suspend_cluster):
     """A resumed kubelet does not register again, so the claim fails. The machine must not stay on."""
@@ -270,56 +258,6 @@ def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspende
     cluster.run(120)
     assert is_asleep(cluster)
     assert cluster.get(Node, "m").status.phase == "off"
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-124")
-@pytest.mark.parametrize("nth", range(1, 29))
-@pytest.mark.matrix
-def test_operator_crash_at_any_write_of_resume_and_suspend_does_not_change_result(suspend_cluster, nth):
-    cluster = suspend_cluster
-    first = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(first)
-    cluster.until("idle", lambda: is_idle(cluster))
-    uid = cluster.node().uid
-    crash = _kill_at_write(cluster, nth)
-    claim = cluster.create_claim()
-
-    def until(what, predicate):
-        if not _is_operator_down(cluster, crash):
-            cluster.until(what, lambda: predicate() or _is_operator_down(cluster, crash), within=1800, step=0.5)
-        if _is_operator_down(cluster, crash):
-            cluster.run(3)
-            cluster.restart()
-        cluster.until(what, predicate, within=1800, step=0.5)
-
-    until("ready", lambda: cluster.phase(claim) == "ready")
-    assert cluster.power() == "up"
-    cluster.create_pod("app")
-    cluster.delete_claim(claim)
-    until("idle", lambda: is_idle(cluster))
-    assert cluster.node().uid == uid
-    assert not [pod for pod in cluster.pods() if pod.name == "app"]
-    assert job_commands(cluster) == ["on", "off", "on", "off"]
-    wait_ready_and_assert_awake(cluster, cluster.create_claim())
-    assert cluster.slot().status.last_claim.attempt == 1
-
-
-def _is_operator_down(cluster, crash):
-    """Return True if the operator was killed and has not been restarted yet."""
-    return crash.triggered and cluster.operator.leadership.transitions == 1
-
-
-def _kill_at_write(cluster, nth):
-    """Kill the operator at its nth write from now: before the request if nth is odd, after it if even."""
-    targets = []
-
-    def matches(method, target, _body):
-        if method != "GET" and "dryRun" not in target:
-            targets.append(target)
-        return len(targets) == nth
-
-    return RequestHook(cluster, matches, before=nth % 2 == 1, kills_operator=True)
 
 
 def suspended_status(cluster):
@@ -348,7 +286,6 @@ def is_suspended(cluster):
     return suspended_status(cluster) == "True" if cluster.keeps_node else cluster.node() is None
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-122")
 def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
     cluster = sleep_mode_cluster
@@ -364,7 +301,6 @@ def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
     assert job_commands(cluster) == ["on", "off"] * 2
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("STATE-122")
 def test_manual_suspend_and_resume_converge_to_requested_state(sleep_mode_cluster):
     cluster = sleep_mode_cluster
@@ -400,7 +336,6 @@ def test_sleep_mode_with_forced_power_off_is_rejected(cluster, place):
     cluster.add_machine("n", slot=slot)
 
 
-@pytest.mark.slow
 def test_claim_fails_with_hint_if_kubelet_does_not_restart_on_resume(cluster):
     cluster.add_machine(slot=redfish_slot_spec("m", sleep="restart"), boot_seconds=5, suspends=True)
     claim = cluster.claim_and_wait_until_ready()

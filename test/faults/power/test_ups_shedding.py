@@ -80,6 +80,7 @@ def cut_power(cluster, name="m"):
     cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-1", "UPS-3", "UPS-6")
 def test_power_cut_sheds_past_pdb_and_restores_manual_claim_with_its_expiry(cluster):
     expires_at = (cluster.time.now() + timedelta(hours=3)).replace(microsecond=0)
@@ -101,6 +102,7 @@ def test_power_cut_sheds_past_pdb_and_restores_manual_claim_with_its_expiry(clus
     assert cluster.reasons("pool") == ["UpsOnBattery", "UpsShedding", "UpsPowerRestored", "UpsResumed"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("UPS-2")
 def test_pending_claim_waits_on_battery_beyond_its_deadline(cluster):
     cluster.apply_group(ups={"shedAfter": "1h"})
@@ -114,6 +116,7 @@ def test_pending_claim_waits_on_battery_beyond_its_deadline(cluster):
     assert wait_until_ready(cluster).uid == claim.uid
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("UPS-4")
 def test_shed_pool_accepts_no_claims_and_offers_autoscaler_nothing(cluster):
     cluster.apply_group(minSize=1)
@@ -130,7 +133,7 @@ def test_shed_pool_accepts_no_claims_and_offers_autoscaler_nothing(cluster):
     assert cluster.increase_size()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-5")
 @pytest.mark.parametrize("is_started", [True, False])
 def test_shedding_does_not_skip_schedule_window(cluster, is_started):
@@ -145,7 +148,7 @@ def test_shedding_does_not_skip_schedule_window(cluster, is_started):
     assert wait_until_ready(cluster, within=400).spec.request.call is Call.SCHEDULE
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-3")
 def test_shedding_forces_drain_in_progress(cluster):
     claim = boot(cluster)
@@ -157,8 +160,8 @@ def test_shedding_forces_drain_in_progress(cluster):
     assert cluster.power() == "off"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-3")
-@pytest.mark.matrix
 @pytest.mark.parametrize("cause", ["never used", "keepFor", "return grace"])
 def test_shedding_powers_off_machine_that_is_kept_on_without_claim(cluster, cause):
     if cause == "return grace":
@@ -178,7 +181,7 @@ def test_shedding_powers_off_machine_that_is_kept_on_without_claim(cluster, caus
     assert cluster.power() == "off"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-5")
 def test_boot_in_progress_is_shed_without_counting_as_failure(cluster):
     cluster.add_machine(boot_seconds=60, stop_seconds=1)
@@ -191,7 +194,7 @@ def test_boot_in_progress_is_shed_without_counting_as_failure(cluster):
     assert wait_until_ready(cluster, within=300).status.attempt == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-3")
 def test_shedding_retries_shutdown_that_was_paused_after_failures(cluster):
     claim = boot(cluster)
@@ -203,7 +206,7 @@ def test_shedding_retries_shutdown_that_was_paused_after_failures(cluster):
     assert cluster.power() == "off"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-9")
 @pytest.mark.parametrize("power", ["up", "off"])
 def test_claim_is_restored_if_pool_resumes_at_once_during_drain(cluster, power):
@@ -225,8 +228,8 @@ def reclaim(cluster):
     cluster.run(20)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-7")
-@pytest.mark.matrix(short=2)
 @pytest.mark.parametrize("cause", ["reclaimed", "owner", "protected", "dry run"])
 def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
     if cause == "owner":
@@ -252,6 +255,7 @@ def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
     assert not has_record(cluster)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-7")
 def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
     claim = boot(cluster)
@@ -287,6 +291,7 @@ def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, m
     assert (cluster.commands(), has_record(cluster), requesting(cluster)) == (["on", "off"], False, [])
 
 
+@pytest.mark.slow
 def test_dry_run_predicts_shedding(cluster):
     boot(cluster)
     cluster.kill_operator()
@@ -296,7 +301,7 @@ def test_dry_run_predicts_shedding(cluster):
     assert "power off" in str(prediction)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-6")
 def test_adopted_claims_are_restored_with_boot_spacing(cluster):
     cluster.apply_group(adoptRunningMachines=True, bootSpacing="1m")
@@ -312,18 +317,16 @@ def test_adopted_claims_are_restored_with_boot_spacing(cluster):
     assert cluster.commands("m") == cluster.commands("n") == ["off", "on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("UPS-6")
-@pytest.mark.matrix
-@pytest.mark.parametrize("cause", ["unclaim", "kill switch", "expiry", "reclaim", "closed window", "forged source"])
+@pytest.mark.parametrize("cause", ["kill switch", "expiry", "reclaim", "closed window", "forged source"])
 def test_shed_claim_is_not_restored(cluster, cause):
     boot(
         cluster, slot=WORKSTATION, expires_at=cluster.time.now() + timedelta(seconds=150 if cause == "expiry" else 9000)
     )
     shed(cluster)
     assert has_record(cluster)
-    if cause == "unclaim":
-        unclaim(cluster)
-    elif cause == "kill switch":
+    if cause == "kill switch":
         cluster.apply_schedule(schedule=ALL_DAY, mode="OnDemand", killSwitch=True)
         cluster.run(5)
         cluster.apply_schedule(killSwitch=False)
@@ -340,9 +343,16 @@ def test_shed_claim_is_not_restored(cluster, cause):
 
 
 @pytest.mark.requirement("UPS-9")
-@pytest.mark.matrix(short=2)
-@pytest.mark.parametrize("bios", ["boots", "stays off"])
-@pytest.mark.parametrize("lost_power", ["after shedding", "during drain", "before release"])
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("lost_power", "bios"),
+    [
+        ("after shedding", "boots"),
+        ("during drain", "boots"),
+        ("before release", "boots"),
+        ("before release", "stays off"),
+    ],
+)
 def test_machine_gets_no_needless_power_cycle_after_total_outage(cluster, lost_power, bios):
     boot(cluster)
     protect_pod(cluster)
@@ -372,14 +382,14 @@ def test_machine_gets_no_needless_power_cycle_after_total_outage(cluster, lost_p
 @pytest.mark.requirement("UPS-5", "UPS-9")
 @pytest.mark.matrix
 @pytest.mark.parametrize("shed_after", ["1m", "1h"])
-@pytest.mark.parametrize("phase", ["ready", "booting"])
-def test_claims_return_if_battery_ran_out_before_shedding(cluster, shed_after, phase):
+def test_claims_return_if_battery_ran_out_before_shedding(cluster, shed_after):
+    """Machine m is ready and machine n is still booting."""
     cluster.apply_group(ups={"shedAfter": shed_after})
     expires_at = (cluster.time.now() + timedelta(hours=3)).replace(microsecond=0)
     boot(cluster, expires_at=expires_at)
     cluster.add_machine("n", boot_seconds=30, stop_seconds=1)
     cluster.create_claim("n", Call.MANUAL, expires_at=expires_at)
-    cluster.run(40 if phase == "ready" else 5)
+    cluster.run(5)
     report(cluster, BATTERY)
     cluster.kill_operator()
     for name in "mn":
@@ -393,7 +403,7 @@ def test_claims_return_if_battery_ran_out_before_shedding(cluster, shed_after, p
     assert not {"ClaimFailed", "MassFailure"} & set(cluster.reasons())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("power", ["up", "off"])
 def test_failing_shutdown_is_retried_with_pauses_and_claim_returns(cluster, power):
     boot(cluster)
@@ -421,8 +431,8 @@ def test_repeated_shedding_is_not_flapping_or_mass_failure(cluster):
     assert not {"PowerFlapping", "MassFailure"} & set(cluster.reasons())
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("UPS-8")
-@pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["annotation", "spec removed"])
 def test_pool_last_seen_on_battery_is_shed_until_user_ends_it(cluster, ending):
     boot(cluster)

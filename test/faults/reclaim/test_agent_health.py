@@ -71,6 +71,7 @@ def test_config_map_is_restored(cluster):
         assert cluster.get(*CONFIG_MAP).data == {CONFIG_KEY: render_config(["steam"])}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("AGENT-3", "AGENT-4")
 @pytest.mark.usefixtures("claim")
 def test_missing_pod_is_reported_after_its_start_time_until_a_pod_is_ready(cluster):
@@ -87,6 +88,7 @@ def test_missing_pod_is_reported_after_its_start_time_until_a_pod_is_ready(clust
     assert (reported(cluster), doctor_failures(cluster), nodes_in_metric(cluster)) == (None, set(), [])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("AGENT-3", "AGENT-4")
 @pytest.mark.matrix
 @pytest.mark.parametrize("ending", ["power off", "reclaim"])
@@ -106,6 +108,7 @@ def test_image_pull_error_is_reported_while_the_machine_needs_an_agent(cluster, 
     assert nodes_in_metric(cluster) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("AGENT-3")
 def test_agent_that_is_not_installed_or_not_allowed_is_reported(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]}, boot_seconds=3.0)

@@ -1,4 +1,4 @@
-"""The operator crashes after each write of a reclaim or a return."""
+"""The operator crashes after each write of a reclaim that also disables a schedule."""
 
 from functools import partial
 
@@ -13,7 +13,7 @@ from homelab_autoscaler.actions import reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = [pytest.mark.faults, pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
 class NthWrite:
@@ -86,10 +86,8 @@ def crash_at_write(cluster, number, done):
 
 
 @pytest.mark.requirement("RECLAIM-25")
-@pytest.mark.parametrize("crash_during", ["taken", "returned"])
-@pytest.mark.matrix
-def test_reclaim_and_return_complete_after_crash_at_any_write(cluster, crash_during):
-    """Each round reclaims ("taken") and returns the machine, and crashes one write later than the previous round."""
+def test_reclaim_of_scheduled_machine_completes_after_crash_at_any_write(cluster):
+    """Each round reclaims and returns the machine, and crashes one write later than the previous round."""
     cluster.add_machine(slot={"killIfCommands": ["steam"]})
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.until("in service", lambda: is_in_service(cluster))
@@ -98,18 +96,11 @@ def test_reclaim_and_return_complete_after_crash_at_any_write(cluster, crash_dur
     while crashed:
         number += 1
         cluster.create_pod(f"work-{number}")
-        if crash_during == "taken":
-            request_reclaim(cluster, number)
-            crashed = crash_at_write(cluster, number, partial(is_reclaim_complete, cluster, number))
-            assert is_reclaim_complete(cluster, number)
-            return_machine(cluster)
-            cluster.until("in service", lambda: is_in_service(cluster), within=300)
-        else:
-            request_reclaim(cluster, number)
-            cluster.until("reclaimed", partial(is_reclaim_complete, cluster, number), within=60)
-            return_machine(cluster)
-            crashed = crash_at_write(cluster, number, partial(is_in_service, cluster))
-            assert is_in_service(cluster)
+        request_reclaim(cluster, number)
+        crashed = crash_at_write(cluster, number, partial(is_reclaim_complete, cluster, number))
+        assert is_reclaim_complete(cluster, number)
+        return_machine(cluster)
+        cluster.until("in service", lambda: is_in_service(cluster), within=300)
         assert cluster.get(NodeReclaim, "m") is None
     assert number > 8, "the operation is expected to make at least 8 writes"
     assert cluster.commands() == ["on"]

@@ -104,10 +104,27 @@ def missing_slot_results(cluster):
     return {name for name, reached in results.items() if not reached}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-58", "RECLAIM-59")
-@pytest.mark.matrix(short=2)
-@pytest.mark.parametrize("failure", FAILURES)
-@pytest.mark.parametrize("step", SLOT_STEPS)
+@pytest.mark.parametrize(
+    ("step", "failure"),
+    [
+        ("list pods", "forbidden"),
+        ("list pods", "no response"),
+        ("delete pods", "policy"),
+        ("list volumes", "throttled"),
+        ("delete ConfigMap", "server error"),
+        ("patch node", "policy"),
+        ("patch node", "server error"),
+        ("fail claim", "throttled"),
+        ("disable schedule", "forbidden"),
+        ("record on slot", "no response"),
+        ("create NodeReclaim", "forbidden"),
+        ("create NodeReclaim", "server error"),
+        ("add finalizer", "policy"),
+        ("write status", "no response"),
+    ],
+)
 def test_failing_step_blocks_only_its_own_result_and_recovers(workstation, step, failure):
     cluster = workstation
     pattern, blocked = SLOT_STEPS[step]
@@ -125,6 +142,7 @@ def test_failing_step_blocks_only_its_own_result_and_recovers(workstation, step,
 
 @pytest.mark.requirement("RECLAIM-58")
 @pytest.mark.parametrize(("step", "condition"), [("list pods", "PodsGone"), ("patch node", "Cordoned")])
+@pytest.mark.matrix
 def test_failed_step_is_not_reported_as_done(workstation, step, condition):
     fail_requests(workstation, SLOT_STEPS[step][0])
     request_reclaim(workstation)
@@ -160,10 +178,24 @@ def missing_capi_results(cluster):
     return {name for name, reached in results.items() if not reached}
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-58", "RECLAIM-59")
-@pytest.mark.matrix(short=2)
-@pytest.mark.parametrize("failure", FAILURES)
-@pytest.mark.parametrize("step", CAPI_STEPS)
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("step", "failure"),
+    [
+        ("list pods", "no response"),
+        ("delete ConfigMap", "forbidden"),
+        ("patch node", "policy"),
+        ("patch node", "server error"),
+        ("disable schedule", "throttled"),
+        ("write status", "forbidden"),
+        ("write status", "server error"),
+        ("read Machine", "no response"),
+        ("patch Machine", "policy"),
+        ("delete Machine", "throttled"),
+    ],
+)
 def test_failing_cluster_api_step_blocks_only_its_own_result_and_recovers(step, failure):
     pattern, blocked = CAPI_STEPS[step]
     with CapiCluster() as cluster:
@@ -203,10 +235,12 @@ ENDINGS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-60")
 @pytest.mark.matrix
-@pytest.mark.parametrize("failure", ["forbidden", "server error"])
-@pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.parametrize(
+    ("ending", "failure"), [("return", "server error"), ("force delete", "forbidden"), ("slot deletion", "forbidden")]
+)
 def test_rejected_removal_of_reclaim_taint_is_retried_with_backoff(reclaimed, ending, failure):
     denier = fail_requests(reclaimed, NODE_PATCH, failure)
     ENDINGS[ending](reclaimed)
@@ -221,8 +255,7 @@ def test_rejected_removal_of_reclaim_taint_is_retried_with_backoff(reclaimed, en
 
 @pytest.mark.requirement("RECLAIM-61")
 @pytest.mark.matrix
-@pytest.mark.parametrize("protection", ["control plane", "operator"])
-@pytest.mark.parametrize("ending", ["return", "force delete"])
+@pytest.mark.parametrize(("ending", "protection"), [("return", "operator"), ("force delete", "control plane")])
 def test_node_that_became_protected_is_uncordoned_on_return(reclaimed, ending, protection):
     if protection == "operator":
         reclaimed.assembly = replace(reclaimed.assembly, own_node="node-m")

@@ -47,6 +47,7 @@ def one_pod_per_list(cluster, monkeypatch):
     cluster.intercept_requests(respond)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("claim")
 def test_new_pod_that_tolerates_all_taints_is_deleted_from_a_reclaimed_machine(cluster):
     reclaim(cluster)
@@ -64,7 +65,7 @@ def test_reclaim_reaches_pods_behind_more_spared_pods_than_one_list_can_read(clu
     assert names_on_node(cluster) == ["a", "b", "c", "d"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("one_pod_per_list")
 def test_drain_evicts_pods_in_parts_and_powers_off_only_after_a_complete_list(cluster, claim):
     for name in ("a", "b", "c", "d"):

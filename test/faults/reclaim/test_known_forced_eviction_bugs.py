@@ -43,16 +43,19 @@ def record_pod_deletes(cluster, pod):
     return found
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-20", "FIELD-182")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("RECLAIM-20", "FIELD-182", "FIELD-183")
 def test_reclaim_does_not_force_detach_volumes_or_taint_node_out_of_service(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]})
     cluster.claim_and_wait_until_ready()
     cluster.create_pod("database")
     volume = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
     cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-1"}, "spec": volume}, None)
+    deletes_sent = record_pod_deletes(cluster, "database")
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
+    assert cluster.get(Pod, "database") is None
+    assert [grace for _, grace in deletes_sent] == [1]
     (condition,) = (entry for entry in cluster.get(NodeReclaim, "m").status.conditions if entry.type == "PodsGone")
     assert (condition.status, condition.message) == ("False", "remaining: the VolumeAttachment of pvc-1")
     cluster.run(1800)
@@ -61,19 +64,7 @@ def test_reclaim_does_not_force_detach_volumes_or_taint_node_out_of_service(clus
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("FIELD-183")
-def test_reclaim_deletes_pod_with_one_second_grace_period(cluster):
-    cluster.add_machine(slot={"killIfCommands": ["steam"]})
-    cluster.claim_and_wait_until_ready()
-    cluster.create_pod("database")
-    deletes_sent = record_pod_deletes(cluster, "database")
-    request_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    assert cluster.get(Pod, "database") is None
-    assert [grace for _, grace in deletes_sent] == [1]
-
-
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-183")
 def test_pod_is_force_deleted_ten_seconds_after_grace_period_when_kubelet_hangs(cluster):
     cluster.add_machine(slot={"killIfCommands": ["steam"]})
@@ -88,7 +79,7 @@ def test_pod_is_force_deleted_ten_seconds_after_grace_period_when_kubelet_hangs(
     assert forced_at - deleted_at >= grace_period + 10
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-185")
 def test_stale_ready_condition_is_ignored_after_power_loss_during_drain(cluster):
     cluster.apply_group(nodeObjects="Keep")

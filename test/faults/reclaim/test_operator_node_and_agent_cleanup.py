@@ -47,7 +47,7 @@ def run_operator_on_machine(cluster):
     cluster.restart()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-21")
 @pytest.mark.usefixtures("claim")
 def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
@@ -62,7 +62,6 @@ def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
     assert cluster.get(NodeReclaim, "m").status.phase == "Held"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.parametrize(
     "makes_host_unusable",
@@ -72,6 +71,7 @@ def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
         {"metadata": {"labels": {names.LABEL_GROUP: "other"}}},
     ],
 )
+@pytest.mark.matrix
 def test_reclaim_request_is_rejected_on_only_node_that_can_run_operator(cluster, claim, makes_host_unusable):
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "12:00"}]})
     patch_node(cluster, "host", **makes_host_unusable)
@@ -84,6 +84,7 @@ def test_reclaim_request_is_rejected_on_only_node_that_can_run_operator(cluster,
     assert agent_config_map(cluster) is None
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.usefixtures("claim")
 def test_manual_reclaim_of_operator_node_waits_for_another_schedulable_node(cluster):
@@ -97,7 +98,7 @@ def test_manual_reclaim_of_operator_node_waits_for_another_schedulable_node(clus
     cluster.until("cleared", lambda: cluster.get(Pod, "manager") is None, within=70)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-18")
 def test_reclaim_cuts_short_grace_period_of_already_evicted_pod(cluster, claim):
     create_pod(cluster, "slow", stop_seconds=600, terminationGracePeriodSeconds=600)
@@ -107,7 +108,7 @@ def test_reclaim_cuts_short_grace_period_of_already_evicted_pod(cluster, claim):
     cluster.until("gone", lambda: cluster.get(Pod, "slow") is None, within=5)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-32")
 def test_agent_config_is_deleted_with_its_node(cluster, claim):
     assert agent_config_map(cluster) is not None
@@ -116,7 +117,7 @@ def test_agent_config_is_deleted_with_its_node(cluster, claim):
     cluster.until("ConfigMap deleted", lambda: agent_config_map(cluster) is None, within=30)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-32")
 @pytest.mark.usefixtures("claim")
 @pytest.mark.parametrize("crash_after_write_to", ["/nodes/node-m", "/configmaps/"])
@@ -132,6 +133,7 @@ def test_agent_config_and_label_are_removed_despite_operator_crash(cluster, cras
     assert names.LABEL_RECLAIM_AGENT not in cluster.node().metadata.labels
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("claim")
 def test_operator_of_another_namespace_does_not_disable_the_agent(cluster):
     cluster.assembly = replace(cluster.assembly, namespace="other")

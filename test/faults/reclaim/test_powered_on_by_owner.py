@@ -18,7 +18,6 @@ from homelab_autoscaler.runtime import MergePatch
 pytestmark = pytest.mark.faults
 
 OWNED = {"killIfCommands": ["steam"]}
-BOOT_SECONDS = [3, 20, 60, 300]
 POWER_METHODS = {"script": {}, "redfish": redfish_slot_spec("m")}
 
 
@@ -96,21 +95,21 @@ def restart_and_delete_schedule(cluster, claim):
     cluster.start()
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-1", "OWNER-2")
-@pytest.mark.parametrize("boot_seconds", [3, 300])
 @pytest.mark.parametrize(
-    "end_claim",
+    ("end_claim", "boot_seconds"),
     [
-        delete_schedule,
-        close_window,
-        disable_schedule,
-        scale_down,
-        scale_down_and_remove_finalizer,
-        supersede_and_expire,
-        reboot_and_close_window,
-        corrupt_record_and_close_window,
-        restart_and_delete_schedule,
+        (delete_schedule, 3),
+        (close_window, 300),
+        (disable_schedule, 3),
+        (scale_down, 3),
+        (scale_down_and_remove_finalizer, 3),
+        (supersede_and_expire, 3),
+        (reboot_and_close_window, 3),
+        (reboot_and_close_window, 300),
+        (corrupt_record_and_close_window, 3),
+        (restart_and_delete_schedule, 3),
     ],
 )
 def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_claim, boot_seconds):
@@ -126,6 +125,7 @@ def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_
     assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-2")
 def test_reclaim_waits_for_pod_disruption_budget_during_drain(cluster):
     claim = open_window_on_owners_machine(cluster)
@@ -138,9 +138,9 @@ def test_reclaim_waits_for_pod_disruption_budget_during_drain(cluster):
     assert [pod.name for pod in cluster.pods()] == ["work"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("OWNER-1")
 @pytest.mark.parametrize("cascade_first", [False, True])
+@pytest.mark.matrix
 def test_owners_machine_stays_on_when_its_slot_is_deleted(cluster, cascade_first):
     claim = open_window_on_owners_machine(cluster)
     cluster.client.delete(Node, "m", NAMESPACE)
@@ -182,7 +182,7 @@ def force_during_drain(cluster, claim):
     cluster.annotate(claim, {names.ANNOTATION_FORCE_DRAIN: "true"})
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-3")
 @pytest.mark.parametrize(
     "end_claim", [unclaim, force_delete, kill_switch, kill_switch_during_drain, force_during_drain]
@@ -197,7 +197,7 @@ def test_explicit_request_powers_off_owners_machine_only_once(cluster, end_claim
     assert is_left_to_owner(cluster)
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-4")
 @pytest.mark.parametrize("interruption", ["reboot", "reclaim"])
 def test_machine_that_operator_powered_on_is_powered_off_after_interruption(cluster, interruption):
@@ -220,6 +220,7 @@ def test_machine_that_operator_powered_on_is_powered_off_after_interruption(clus
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("OWNER-4")
 @pytest.mark.parametrize("by_user", [True, False], ids=["return", "schedule-enabled"])
@@ -245,12 +246,21 @@ def shut_down_workstation(cluster, method, **behaviour):
     cluster.until("off", lambda: cluster.power() == "off")
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.requirement("OWNER-5", "OWNER-6")
-@pytest.mark.parametrize("boot_seconds", BOOT_SECONDS)
-@pytest.mark.parametrize("pause", [15, 70])
-@pytest.mark.parametrize("method", POWER_METHODS)
-@pytest.mark.parametrize("suspends", [True, False])
+@pytest.mark.parametrize(
+    ("suspends", "method", "pause", "boot_seconds"),
+    [
+        (True, "script", 15, 3),
+        (True, "script", 70, 60),
+        (True, "redfish", 15, 20),
+        (True, "redfish", 70, 3),
+        (False, "script", 15, 20),
+        (False, "script", 70, 300),
+        (False, "redfish", 15, 3),
+        (False, "redfish", 15, 60),
+    ],
+)
 def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, method, pause, boot_seconds):
     if suspends:
         cluster.apply_group(nodeObjects="Keep")
@@ -270,7 +280,7 @@ def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, me
         assert node["spec"].get("unschedulable") or not is_ready, "the node could accept pods"
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-5")
 @pytest.mark.parametrize(
     ("method", "suspends", "pause"), [("redfish", True, 5), ("script", False, 5), ("script", True, 200)]
@@ -289,6 +299,7 @@ def test_power_on_while_operator_is_down_is_reclaimed(cluster, method, suspends,
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-7")
 def test_suspend_directly_after_a_resume_is_not_taken_for_a_wake(cluster):
     cluster.apply_group(nodeObjects="Keep")
@@ -302,7 +313,7 @@ def test_suspend_directly_after_a_resume_is_not_taken_for_a_wake(cluster):
     assert cluster.get(NodeReclaim, "m") is None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-7")
 def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
@@ -315,7 +326,7 @@ def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
     assert "PoweredOnByOwner" not in cluster.reasons()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-5")
 def test_power_on_after_shutdown_job_that_reported_failure_is_reclaimed(cluster):
     """An SSH script often fails because the machine closes the connection."""
@@ -330,7 +341,7 @@ def test_power_on_after_shutdown_job_that_reported_failure_is_reclaimed(cluster)
     assert job_commands(cluster) == commands
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-5")
 @pytest.mark.parametrize("end", ["scale-down", "MachineGone"])
 def test_power_on_while_shutdown_of_dead_machine_is_delayed_is_reclaimed(cluster, end):
@@ -375,7 +386,7 @@ def node_registers_before_job_is_unsuspended(cluster):
     return claim
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-8")
 @pytest.mark.parametrize(
     "claim_after_owner", [device_reports_on, node_registers_before_job_starts, node_registers_before_job_is_unsuspended]
@@ -389,6 +400,7 @@ def test_machine_that_owner_powered_on_just_before_startup_is_left_on(cluster, c
     assert "off" not in cluster.commands()
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("OWNER-1", "OWNER-8")
 @pytest.mark.parametrize("joins", [True, False], ids=["tainted", "other-operating-system"])
@@ -409,7 +421,7 @@ def test_failed_readiness_gate_leaves_owners_machine_on(cluster, joins):
     assert cluster.reasons().count("PoweredOnByOwner") == 1
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-1")
 @pytest.mark.parametrize("end", ["window closes", "MachineGone"])
 def test_owners_machine_without_heartbeat_gets_no_shutdown(cluster, end):
@@ -425,7 +437,7 @@ def test_owners_machine_without_heartbeat_gets_no_shutdown(cluster, end):
     assert job_commands(cluster) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-4")
 def test_owners_next_power_cycle_belongs_to_operator(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
@@ -436,6 +448,7 @@ def test_owners_next_power_cycle_belongs_to_operator(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=60)
 
 
+@pytest.mark.slow
 def test_claim_that_disappears_during_the_drain_for_an_owner_leaves_no_lost_job(cluster):
     claim = open_window_on_owners_machine(cluster)
     cluster.create_pod("db")

@@ -53,7 +53,7 @@ def is_reclaimed(cluster):
     return found is not None and found.status.phase == "Held"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-17", "RECLAIM-30")
 def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):
     cluster = workstation
@@ -71,7 +71,7 @@ def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):
     assert cluster.power() == "up"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-29", "RECLAIM-40")
 def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
     cluster = workstation
@@ -89,11 +89,12 @@ def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
     assert not cluster.node().spec.unschedulable
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-23")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("RECLAIM-23", "RECLAIM-24")
 def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstation):
     cluster = workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, gracefulShutdownTimeout="0s")
+    windows = [{"from": "09:00", "to": "09:30"}, {"from": "09:45", "to": "18:00"}]
+    cluster.apply_schedule(schedule={"windows": windows}, gracefulShutdownTimeout="0s")
     cluster.until(
         "in service", lambda: cluster.scheduled_machine().status.phase == "Active" and cluster.power() == "up"
     )
@@ -108,7 +109,9 @@ def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstatio
     assert condition.reason == "EmergencyReclaimDisabledSchedule"
     assert "steam" in condition.message
     assert "kubectl patch" in condition.message
-    cluster.run(3600)
+    cluster.run(3600)  # The second window opens meanwhile.
+    assert is_reclaimed(cluster)
+    assert not [claim for claim in cluster.claims() if claim.active]
     assert cluster.commands() == ["on"]
     cluster.apply_schedule(schedule={"enabled": True})
     cluster.until(
@@ -119,7 +122,7 @@ def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstatio
     assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-41")
 def test_repeated_reclaims_delay_each_return_longer(workstation):
     """The first return is immediate, the second waits one minute and the third waits two minutes."""
@@ -161,6 +164,7 @@ def test_return_is_counted_despite_operator_crash(workstation):
     assert cluster.scheduled_machine().status.reclaim.returns == 1
 
 
+@pytest.mark.exhaustive
 def test_return_right_after_reclaim_is_created_is_not_lost(workstation):
     cluster = workstation
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -179,7 +183,7 @@ def test_return_right_after_reclaim_is_created_is_not_lost(workstation):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_manual_return_resets_return_backoff(workstation):
     """All three returns are immediate, because the second one is manual and resets the backoff."""
     cluster = workstation
@@ -201,7 +205,7 @@ def test_manual_return_resets_return_backoff(workstation):
         assert cluster.until("back", lambda: get_reclaim(cluster) is None, within=600) < 15
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-49")
 def test_reapplying_enabled_schedule_does_not_undo_manual_reclaim(workstation):
     cluster = workstation
@@ -217,23 +221,7 @@ def test_reapplying_enabled_schedule_does_not_undo_manual_reclaim(workstation):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-54")
-def test_power_button_reclaims_machine(workstation):
-    cluster = workstation
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(claim)
-    cluster.until("off", lambda: cluster.power() == "off")
-    cluster.run(300)
-    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-    cluster.until("reclaimed", lambda: get_reclaim(cluster) is not None, within=300)
-    assert get_reclaim(cluster).spec.source == "PowerButton"
-    cluster.run(1800)
-    assert cluster.power() == "up"
-    assert cluster.commands() == ["on", "off", "on"]  # The last command is the button press.
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_power_button_reclaims_machine_whose_node_stays_not_ready(workstation, monkeypatch):
     cluster = workstation
     claim = cluster.claim_and_wait_until_ready()
@@ -250,6 +238,7 @@ def test_power_button_reclaims_machine_whose_node_stays_not_ready(workstation, m
     assert cluster.commands() == ["on", "off", "on"]  # The last command is the button press.
 
 
+@pytest.mark.exhaustive
 def test_power_button_reclaims_machine_in_window_whose_claim_was_deleted(workstation):
     cluster = workstation
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -323,7 +312,7 @@ def reclaim_while_powering_off(cluster):
     request_reclaim(cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-7", "RECLAIM-36")
 @pytest.mark.parametrize(
     "reclaim_in_phase",
@@ -377,7 +366,7 @@ def has_reclaim_request(cluster):
     return names.ANNOTATION_RECLAIM_REQUESTED in cluster.node().metadata.annotations
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-26")
 def test_repeated_requests_reuse_same_reclaim(workstation):
     cluster = workstation
@@ -412,13 +401,13 @@ def test_request_during_return_reclaims_machine_again(workstation):
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("returning", lambda: hook.triggered, within=5, step=0.1)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster) and get_reclaim(cluster).uid != first, within=60)
-    cluster.run(1800)
+    cluster.run(cluster.settings.return_grace + 300)
     assert is_reclaimed(cluster)
     assert not has_reclaim_request(cluster)
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-50")
 def test_return_during_ejection_makes_machine_available_again(workstation):
     cluster = workstation
@@ -434,6 +423,7 @@ def test_return_during_ejection_makes_machine_available_again(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-9")
 def test_request_with_invalid_time_or_reason_is_still_honored(workstation):
     cluster = workstation
@@ -459,7 +449,7 @@ def test_request_with_invalid_time_or_reason_is_still_honored(workstation):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-27")
 def test_disabling_agent_during_ejection_does_not_cancel_reclaim(workstation):
     cluster = workstation
@@ -473,7 +463,7 @@ def test_disabling_agent_during_ejection_does_not_cancel_reclaim(workstation):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-8")
 def test_request_missing_from_cache_still_prevents_power_off(workstation):
     cluster = workstation
@@ -488,6 +478,7 @@ def test_request_missing_from_cache_still_prevents_power_off(workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-38")
 def test_deleting_slot_during_reclaim_leaves_machine_on_and_node_clean(workstation):
     cluster = workstation
@@ -504,7 +495,7 @@ def test_deleting_slot_during_reclaim_leaves_machine_on_and_node_clean(workstati
     assert not [taint for taint in cluster.node().spec.taints if taint.key.startswith(names.GROUP)]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-27")
 def test_deleting_schedule_during_ejection_keeps_machine_reclaimed(cluster):
     cluster.add_machine()
@@ -521,7 +512,7 @@ def test_deleting_schedule_during_ejection_keeps_machine_reclaimed(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-29")
 def test_recreated_node_of_reclaimed_machine_is_cordoned_and_tainted(workstation):
     cluster = workstation
@@ -539,7 +530,7 @@ def test_recreated_node_of_reclaimed_machine_is_cordoned_and_tainted(workstation
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_power_job_created_after_reclaim_is_deleted(workstation):
     cluster = workstation
     cluster.claim_and_wait_until_ready()
@@ -556,19 +547,7 @@ def test_power_job_created_after_reclaim_is_deleted(workstation):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-39")
-def test_reclaim_created_before_its_slot_applies_immediately(cluster):
-    cluster.add_machine(on=True, create_slot=False)
-    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
-    cluster.run(5)
-    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    cluster.run(1800)
-    assert not cluster.increase_size()
-    assert cluster.commands() == []
-
-
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-11")
 def test_request_on_control_plane_node_is_rejected_and_removed(workstation):
     cluster = workstation
@@ -583,7 +562,7 @@ def test_request_on_control_plane_node_is_rejected_and_removed(workstation):
     assert "NodeProtected" in cluster.reasons("node-m")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-31")
 def test_agent_is_enabled_only_while_machine_can_be_reclaimed(workstation):
     cluster = workstation
@@ -611,6 +590,7 @@ def test_agent_is_enabled_only_while_machine_can_be_reclaimed(workstation):
 
 @pytest.mark.requirement("RECLAIM-40")
 @pytest.mark.parametrize("keep_disabled", [False, True])
+@pytest.mark.matrix
 def test_cli_reclaims_and_returns_machine_with_its_schedule(workstation, monkeypatch, capsys, keep_disabled):
     cluster = workstation
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
@@ -634,8 +614,10 @@ def test_cli_reclaims_and_returns_machine_with_its_schedule(workstation, monkeyp
         cli_reclaim.return_machine(["m"])
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-28")
 @pytest.mark.parametrize(("code", "runs", "status"), [(0, 1, "True"), (1, 3, "False")])
+@pytest.mark.matrix
 def test_leave_job_runs_on_reclaim_and_is_tried_up_to_three_times(cluster, code, runs, status):
     cluster.set_power_script("leave", "m", commands_sent=0, code=code)
     leave = {"image": "power", "command": ["leave", "m"]}
@@ -651,7 +633,8 @@ def test_leave_job_runs_on_reclaim_and_is_tried_up_to_three_times(cluster, code,
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("RECLAIM-55")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("RECLAIM-54", "RECLAIM-55")
 def test_manual_power_off_ends_power_button_reclaim(workstation):
     cluster = workstation
     cluster.run(5)
@@ -666,11 +649,11 @@ def test_manual_power_off_ends_power_button_reclaim(workstation):
     assert job_commands(cluster) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-57")
 def test_agent_request_upgrades_power_button_reclaim_and_disables_schedule(workstation):
     cluster = workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "12:00", "to": "18:00"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "18:00"}]})
     cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
     assert cluster.scheduled_machine().spec.schedule.enabled
@@ -678,11 +661,12 @@ def test_agent_request_upgrades_power_button_reclaim_and_disables_schedule(works
     cluster.until("request processed", lambda: not has_reclaim_request(cluster) and is_reclaimed(cluster), within=60)
     assert get_reclaim(cluster).spec.source == "Agent"
     assert not cluster.scheduled_machine().spec.schedule.enabled
-    cluster.advance_to("12:30")
+    cluster.advance_to("09:20")
     assert is_reclaimed(cluster)
     assert job_commands(cluster) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-56")
 @pytest.mark.parametrize("ready", [True, False])
 def test_machine_powered_on_manually_before_window_stays_on_after_it(workstation, ready):
@@ -690,19 +674,20 @@ def test_machine_powered_on_manually_before_window_stays_on_after_it(workstation
     cluster = workstation
     cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
-    cluster.apply_schedule(schedule={"windows": [{"from": "10:00", "to": "11:00"}]}, gracefulShutdownTimeout="1m")
-    cluster.advance_to("10:30")
+    # The window outlasts the return grace period, which would also keep the machine on.
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:03", "to": "09:16"}]}, gracefulShutdownTimeout="1m")
+    cluster.advance_to("09:10")
     assert cluster.scheduled_machine().status.phase == "Active"
     assert not cluster.node().spec.unschedulable
-    cluster.advance_to("10:59")
+    cluster.advance_to("09:15")
     cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=ready))
-    cluster.advance_to("11:30")
+    cluster.advance_to("09:40")
     assert is_reclaimed(cluster)
     assert cluster.power() == "up"
     assert job_commands(cluster) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_machine_is_reclaimed_again_after_window_that_could_not_create_claim(workstation):
     cluster = workstation
     cluster.call_in_loop(cluster.simulated_machine("m").press_button)
@@ -713,10 +698,10 @@ def test_machine_is_reclaimed_again_after_window_that_could_not_create_claim(wor
     cluster.intercept_requests(
         lambda method, target: (403, forbidden) if method == "POST" and "/nodeclaims" in target else None
     )
-    cluster.apply_schedule(schedule={"windows": [{"from": "10:00", "to": "10:05"}]})
-    cluster.advance_to("10:04")
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:03", "to": "09:08"}]})
+    cluster.advance_to("09:07")
     assert not is_reclaimed(cluster)
-    cluster.advance_to("11:30")
+    cluster.advance_to("09:35")
     assert is_reclaimed(cluster)
     assert cluster.power() == "up"
     assert job_commands(cluster) == []

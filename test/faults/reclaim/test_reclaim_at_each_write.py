@@ -12,7 +12,7 @@ from virtual.queries import is_off_and_idle
 
 from homelab_api.v2alpha1 import NodeReclaim
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 def create_reclaim(cluster):
@@ -119,7 +119,6 @@ def verify_reclaim_and_return(cluster, injector):
 
 @pytest.mark.requirement("CLAIM-89", "CLAIM-144", "RECLAIM-7", "SCHEDULE-35", "FAULT-68")
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
-@pytest.mark.matrix
 def test_reclaim_at_any_write_stops_further_power_commands(scenario):
     writes = run_with_reclaim(scenario).writes
     assert len(writes) >= 5

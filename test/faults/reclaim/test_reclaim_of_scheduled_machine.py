@@ -71,7 +71,7 @@ def enter_shutting_down(cluster):
     cluster.until("grace period started", lambda: cluster.scheduled_machine().status.phase == "ShuttingDown")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-22")
 @pytest.mark.parametrize(
     "enter_phase", [enter_waiting, enter_active, enter_shutting_down], ids=lambda enter_phase: enter_phase.__name__
@@ -93,35 +93,24 @@ def test_reclaim_disables_schedule_immediately_in_every_phase(workstation, enter
     assert any("process-match: steam" in entry.message for entry in reclaim_events)
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-24")
-def test_next_window_does_not_claim_reclaimed_machine(workstation):
-    cluster = workstation
-    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:30"}, {"from": "10:00", "to": "18:00"}]})
-    request_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    cluster.advance_to("10:30")
-    assert is_reclaimed(cluster)
-    assert not [claim for claim in cluster.claims() if claim.active]
-    assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
-
-
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-48")
 def test_schedule_enabled_outside_window_waits_for_next_window(workstation):
     cluster = workstation
-    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:10"}, {"from": "10:00", "to": "18:00"}]})
+    create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:03"}, {"from": "09:20", "to": "18:00"}]})
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    cluster.advance_to("09:20")
+    cluster.advance_to("09:04")
     cluster.apply_schedule(schedule={"enabled": True})
     cluster.until("returned", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
     cluster.run(1)
     assert cluster.scheduled_machine().status.phase == "Inactive"
-    cluster.advance_to("10:10")
+    cluster.advance_to("09:23")
     assert is_in_service(cluster)
 
 
 @pytest.mark.parametrize("downtime", [0, 60])
+@pytest.mark.matrix
 def test_machine_returned_while_operator_is_down_is_powered_off_when_window_closes(workstation, downtime):
     cluster = workstation
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:05"}]}, gracefulShutdownTimeout="0s")
@@ -143,6 +132,7 @@ def test_machine_returned_while_operator_is_down_is_powered_off_when_window_clos
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 def test_schedule_records_node_name_before_reclaim_has_a_status(workstation):
     cluster = workstation
     create_schedule_and_wait(cluster)
@@ -156,19 +146,19 @@ def test_schedule_records_node_name_before_reclaim_has_a_status(workstation):
     assert cluster.scheduled_machine().status.reclaim.node_name == "node-m"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-6")
-@pytest.mark.parametrize("value", ["false", "True", "1", ""])
-def test_request_annotation_other_than_true_is_ignored(workstation, value):
+def test_request_annotation_other_than_true_is_ignored(workstation):
     cluster = workstation
     claim = cluster.claim_and_wait_until_ready()
-    request_reclaim(cluster, value)
-    cluster.run(30)
-    assert cluster.get(NodeReclaim, "m") is None
-    assert cluster.phase(claim) == "ready"
+    for value in ("false", "True", "1", ""):
+        request_reclaim(cluster, value)
+        cluster.run(30)
+        assert cluster.get(NodeReclaim, "m") is None, value
+        assert cluster.phase(claim) == "ready", value
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-16")
 def test_request_does_not_affect_other_machines(workstation):
     cluster = workstation
@@ -182,6 +172,7 @@ def test_request_does_not_affect_other_machines(workstation):
     assert not cluster.node("other").spec.unschedulable
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-42")
 def test_delayed_return_is_reported_in_scheduled_condition(workstation):
     cluster = workstation
@@ -213,6 +204,7 @@ def test_window_of_schedule_that_does_not_own_slot_does_not_end_reclaim(workstat
     assert "MachineReturned" not in cluster.reasons()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-3")
 def test_invalid_stored_pattern_is_left_out_of_agent_config(cluster):
     cluster.create_namespace(names.AGENT_NAMESPACE)

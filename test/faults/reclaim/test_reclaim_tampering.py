@@ -35,11 +35,11 @@ def has_reclaimed_taint(cluster):
     return any(taint.key == names.TAINT_RECLAIMED for taint in cluster.node().spec.taints)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-51")
 @pytest.mark.parametrize(
     "slot", [{}, {"killIfCommands": ["steam"]}], ids=["without killIfCommands", "with killIfCommands"]
 )
+@pytest.mark.matrix
 def test_force_deleting_reclaim_returns_machine_normally(cluster, slot):
     boot_and_reclaim(cluster, **slot)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
@@ -55,6 +55,7 @@ def test_force_deleting_reclaim_returns_machine_normally(cluster, slot):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-37")
 def test_removed_reclaim_finalizer_is_restored(cluster):
     boot_and_reclaim(cluster)
@@ -65,7 +66,7 @@ def test_removed_reclaim_finalizer_is_restored(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-37")
 def test_machine_stays_reclaimed_when_node_object_is_deleted(cluster):
     boot_and_reclaim(cluster)
@@ -76,6 +77,7 @@ def test_machine_stays_reclaimed_when_node_object_is_deleted(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-52")
 def test_suspended_leave_job_does_not_block_return_of_machine(cluster):
     """The operator crashes before it unsuspends the leave Job, and the owner returns the machine."""

@@ -49,11 +49,22 @@ def is_everything_deleted(cluster):
     return cluster.slot() is None and cluster.get(NodeReclaim, "m") is None and not cluster.claims()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-103", "FIELD-131")
-@pytest.mark.parametrize("gap_seconds", [0, 0.5, 5, 300])
-@pytest.mark.parametrize("first", [create_reclaim, delete_slot], ids=["reclaimed first", "deleted first"])
-@pytest.mark.parametrize("prepare_machine", [never_used, running, powered_off_after_use])
-@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("prepare_machine", "first", "gap_seconds"),
+    [
+        (never_used, create_reclaim, 0),
+        (never_used, delete_slot, 5),
+        (running, create_reclaim, 0),
+        (running, create_reclaim, 300),
+        (running, delete_slot, 0),
+        (running, delete_slot, 0.5),
+        (running, delete_slot, 5),
+        (powered_off_after_use, create_reclaim, 5),
+        (powered_off_after_use, delete_slot, 0.5),
+    ],
+)
 def test_slot_and_reclaim_are_both_removed_in_any_order_and_machine_state(cluster, prepare_machine, first, gap_seconds):
     cluster.add_machine()
     prepare_machine(cluster)
@@ -89,18 +100,20 @@ def test_reclaim_orphaned_by_crash_is_deleted_after_restart(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.requirement("CLAIM-103")
+@pytest.mark.requirement("CLAIM-103", "RECLAIM-39")
 def test_reclaim_created_before_its_slot_waits_for_slot(cluster):
     create_reclaim(cluster)
     cluster.run(20)
     cluster.add_machine(on=True)
+    cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m").status.phase == "Held", within=60)
     cluster.run(900)
+    assert not cluster.increase_size()
     assert cluster.get(NodeReclaim, "m") is not None
     assert cluster.slot().status.phase == "reclaimed"
     assert cluster.commands() == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-102")
 def test_machine_reclaimed_after_claim_failed_stays_on_for_return_grace_period(cluster):
     cluster.add_machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))

@@ -9,7 +9,7 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-1")]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-1"), pytest.mark.exhaustive]
 
 
 def restore_after_an_hour(cluster, backup):
@@ -35,7 +35,6 @@ def freeze(cluster, until):
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
 
 
-@pytest.mark.slow
 def test_operator_recovers_machines_that_changed_power_state_since_backup(cluster):
     """All machines are usable again after a restore, although three of them changed their power state.
 
@@ -112,7 +111,6 @@ def reclaim_workstation(cluster):
     )
 
 
-@pytest.mark.slow
 def test_restored_shutdown_job_runs_again_and_slot_is_usable_afterwards(restored_mid_shutdown):
     cluster = restored_mid_shutdown
     cluster.run(15)
@@ -122,7 +120,6 @@ def test_restored_shutdown_job_runs_again_and_slot_is_usable_afterwards(restored
     cluster.claim_and_wait_until_ready()
 
 
-@pytest.mark.slow
 def test_documented_restore_procedure_sends_no_power_command(restored_mid_shutdown):
     cluster = restored_mid_shutdown
     freeze(cluster, "restored")

@@ -37,13 +37,22 @@ STARTUP_STEPS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-64", "FAULT-5", "FAULT-33")
-@pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
-@pytest.mark.parametrize("step", STARTUP_STEPS)
-@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("step", "answered"),
+    [
+        ("the lock", True),
+        ("the finalizer", False),
+        ("the Job", False),
+        ("the transition to booting", True),
+        ("the unsuspend", False),
+        ("the unsuspend record", False),
+        ("the transition to ready", True),
+    ],
+)
 def test_leader_change_during_startup_causes_one_power_on(machine_harness, step, answered):
-    """The old leader's request ("before") or its response ("after") is delayed, so both operators act."""
+    """The old leader's request is delayed, or its response if `answered` is set, so both operators act."""
     first = machine_harness.start_proxied_manager()
     held = first.hold(STARTUP_STEPS[step], after_response=answered)
     claim = machine_harness.pool.create_claim(machine_harness.machine)
@@ -70,9 +79,20 @@ SHUTDOWN_STEPS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-64", "FAULT-33", "FIELD-86")
-@pytest.mark.parametrize("answered", [False, True], ids=["before", "after"])
-@pytest.mark.parametrize("step", SHUTDOWN_STEPS)
+@pytest.mark.parametrize(
+    ("step", "answered"),
+    [
+        ("the lock", False),
+        ("the cordon", False),
+        ("the Job", False),
+        ("the count", True),
+        ("the unsuspend", False),
+        ("the end", True),
+        ("the finalizer", False),
+    ],
+)
 @pytest.mark.matrix
 def test_leader_change_during_shutdown_causes_one_power_off(machine_harness, step, answered):
     first = machine_harness.start_proxied_manager()

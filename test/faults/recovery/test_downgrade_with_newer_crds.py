@@ -6,7 +6,7 @@ from unreadable import remove_schemas
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 NEWER_SPECS = {
     "unknown driver": (
@@ -39,7 +39,6 @@ def patch_slot_spec(cluster, name, spec):
     cluster.client.patch(Node, name, "lab", MergePatch({"spec": spec}))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "expected_message"), NEWER_SPECS.values(), ids=NEWER_SPECS)
 def test_slot_with_newer_schema_is_reported_counted_as_on_and_left_unchanged(cluster, spec, expected_message):
     cluster.add_machine()

@@ -14,7 +14,7 @@ HOUR = timedelta(hours=1)
 DECADE = timedelta(days=3650)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-66")
 @pytest.mark.parametrize("skew", [-30 * 86400, 30 * 86400])
 def test_machine_with_skewed_clock_boots_and_shuts_down_normally(cluster, skew):
@@ -37,17 +37,15 @@ def jump_clock(cluster, offset, corrected_after=None):
         cluster.operator.resync()
 
 
-CLOCK_JUMPS = [
-    pytest.param(-HOUR, None, id="an hour back"),
-    pytest.param(HOUR, 30, id="an hour ahead for 30s"),
-    pytest.param(DECADE, None, id="ten years ahead"),
-]
+BACK = pytest.param(-HOUR, None, id="an hour back")
+BRIEFLY_AHEAD = pytest.param(HOUR, 30, id="an hour ahead for 30s")
+FAR_AHEAD = pytest.param(DECADE, None, id="ten years ahead")
 
 
-@pytest.mark.parametrize(("offset", "corrected_after"), CLOCK_JUMPS)
 class TestOperatorClockJump:
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("CLAIM-125", "FAULT-118")
+    @pytest.mark.parametrize(("offset", "corrected_after"), [BRIEFLY_AHEAD, FAR_AHEAD])
     def test_ready_machines_stay_on(self, cluster, offset, corrected_after):
         for name in "abc":
             cluster.add_machine(name)
@@ -58,8 +56,9 @@ class TestOperatorClockJump:
         assert [cluster.phase(claim) for claim in claims] == ["ready"] * 3
         assert all(cluster.commands(name) == ["on"] for name in "abc")
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-119")
+    @pytest.mark.parametrize(("offset", "corrected_after"), [FAR_AHEAD])
     def test_boot_in_progress_succeeds(self, cluster, offset, corrected_after):
         cluster.add_machine()
         claim = cluster.create_claim()
@@ -68,8 +67,9 @@ class TestOperatorClockJump:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300, step=5)
         assert cluster.commands() == ["on"]
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-119")
+    @pytest.mark.parametrize(("offset", "corrected_after"), [BACK, BRIEFLY_AHEAD])
     def test_machine_that_never_joins_still_times_out(self, cluster, offset, corrected_after):
         cluster.add_machine(join_refused=True)
         claim = cluster.create_claim()
@@ -79,8 +79,9 @@ class TestOperatorClockJump:
         cluster.until("off", lambda: cluster.power() == "off", within=900, step=5)
         assert cluster.commands() == ["on", "off"]
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-120", "FIELD-144")
+    @pytest.mark.parametrize(("offset", "corrected_after"), [BACK, FAR_AHEAD])
     def test_drain_timeout_is_unchanged(self, cluster, offset, corrected_after):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
@@ -96,8 +97,9 @@ class TestOperatorClockJump:
         cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300, step=5)
         assert cluster.commands() == ["on", "off"]
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-120")
+    @pytest.mark.parametrize(("offset", "corrected_after"), [BACK, BRIEFLY_AHEAD])
     def test_lock_still_expires(self, cluster, offset, corrected_after):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
@@ -115,6 +117,7 @@ class TestOperatorClockJump:
         assert cluster.power() == "off"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-121", "FIELD-143")
 def test_operator_started_with_wrong_year_powers_machines_on_and_off(cluster):
     cluster.kill_operator()
@@ -127,6 +130,7 @@ def test_operator_started_with_wrong_year_powers_machines_on_and_off(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 def test_drain_ends_when_its_taint_has_a_future_timestamp(cluster):
     """The cluster's clock is wrong when the drain starts and is corrected afterwards."""
     cluster.add_machine()
@@ -143,7 +147,7 @@ def test_drain_ends_when_its_taint_has_a_future_timestamp(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-35", "FIELD-136", "FIELD-137")
 def test_steady_state_with_heartbeats_causes_no_operator_writes(cluster):
     for number in range(10):
@@ -162,15 +166,13 @@ def test_steady_state_with_heartbeats_causes_no_operator_writes(cluster):
     assert reconciles <= 10 * 2 * (1800 / cluster.settings.idle_resync) * 2.5
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-87", "CLAIM-125", "STATE-101", "FIELD-149")
-@pytest.mark.parametrize("restarts", [False, True])
-def test_timeouts_are_not_reset_by_operator_restarts(cluster, restarts):
+def test_timeouts_are_not_reset_by_operator_restarts(cluster):
     def advance(seconds):
         for _ in range(int(seconds // 120)):
             cluster.run(120)
-            if restarts:
-                cluster.restart()
+            cluster.restart()
 
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

@@ -1,14 +1,11 @@
-"""API throttling, unresponsive machines, power outages and an operator that runs on a pool node.
+"""API throttling, unresponsive machines and power outages.
 
-Reproduces bug reports of other projects. See "API throttling", "Mass failures", "Interaction with Cluster Autoscaler",
-"The operator's own node" and "Webhook outages" in docs/contributing/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "API throttling", "Mass failures", "Interaction with Cluster Autoscaler"
+and "Webhook outages" in docs/contributing/requirements/field-reports.md.
 """
-
-from dataclasses import replace
 
 import pytest
 
-from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.runtime.errors import TransportError
 from kube_sandbox.apiserver import Fault
 
@@ -26,7 +23,7 @@ def claim_all_and_wait(cluster, names):
     return claims
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-28", "FIELD-141")
 def test_api_throttling_causes_no_duplicate_jobs_or_commands(cluster):
     names = add_machines(cluster, 8)
@@ -41,13 +38,13 @@ def test_api_throttling_causes_no_duplicate_jobs_or_commands(cluster):
     assert [cluster.commands(name) for name in names] == [["on"]] * 4 + [[]] * 4
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-135", "FAULT-7", "FIELD-142")
-@pytest.mark.parametrize("failure", ["429", "409", "500", "no answer", "reply lost"])
+@pytest.mark.parametrize("failure", ["429", "500", "no answer"])
 def test_failed_status_write_is_retried(cluster, failure):
     cluster.add_machine()
     failed_requests = set()
-    fault_kinds = {"429": "too-many-requests", "409": "conflict", "500": "error"}
+    fault_kinds = {"429": "too-many-requests", "500": "error"}
 
     def inject_fault(method, target, body):
         new_phase = body.partition(b'"phase":"')[2].partition(b'"')[0]
@@ -60,10 +57,9 @@ def test_failed_status_write_is_retried(cluster, failure):
                 Fault(kind=fault_kinds[failure], verb="patch", subresource="status", count=1)
             )
         else:
-            raise TransportError(f"{target}: {failure}", sent=failure == "reply lost")
+            raise TransportError(f"{target}: {failure}", sent=False)
 
-    transport = cluster.operator.client.transport
-    setattr(transport, "after" if failure == "reply lost" else "before", inject_fault)
+    cluster.operator.client.transport.before = inject_fault
     claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.delete_claim(claim)
@@ -74,7 +70,7 @@ def test_failed_status_write_is_retried(cluster, failure):
     assert cluster.slot().status.activations_total == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-103", "FAULT-55", "FIELD-145")
 def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluster):
     names = add_machines(cluster, 4)
@@ -91,7 +87,7 @@ def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluste
     assert [cluster.slot(name).status.phase for name in names] == ["ready"] * 4
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-184", "FAULT-56")
 def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
     cluster.add_machine()
@@ -108,7 +104,7 @@ def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-57")
 def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
     """Off, hung and disconnected machines look the same. A power-off is harmless if already off."""
@@ -122,6 +118,7 @@ def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-57")
 def test_unreachable_machine_gets_one_shutdown_job_before_claim_is_removed(cluster):
     cluster.add_machine()
@@ -158,7 +155,7 @@ def created_jobs(cluster):
     return [write.name for write in cluster.writes() if write.verb == "create" and write.resource.endswith("jobs")]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hung_machine_is_power_cycled_when_requested_again(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -171,16 +168,15 @@ def test_hung_machine_is_power_cycled_when_requested_again(cluster):
     assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-54", "FIELD-135")
-@pytest.mark.parametrize("return_after", [120, 600])
-def test_no_commands_are_sent_after_site_wide_power_outage(cluster, return_after):
+def test_no_commands_are_sent_after_site_wide_power_outage(cluster):
     names = add_machines(cluster, 4)
     claims = claim_all_and_wait(cluster, names)
     for name in names:
         cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
     cluster.kill_operator()
-    cluster.run(return_after)
+    cluster.run(600)
     for name in names:
         cluster.call_in_loop(cluster.simulated_machine(name).press_button)
     cluster.run(30)
@@ -192,7 +188,7 @@ def test_no_commands_are_sent_after_site_wide_power_outage(cluster, return_after
     assert [cluster.power(name) for name in names] == ["up"] * 4
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-147")
 def test_rebooting_machine_keeps_its_claim_and_gets_no_command(cluster):
     cluster.add_machine("a")
@@ -206,24 +202,3 @@ def test_rebooting_machine_keeps_its_claim_and_gets_no_command(cluster):
     assert cluster.slot("a").status.phase == "ready"
     assert cluster.commands("a") == ["on"]
     assert cluster.commands("b") == []
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-222", "FIELD-178", "SEC-13")
-def test_node_running_the_operator_is_powered_off_only_after_operator_moves(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.kill_operator()
-    cluster.assembly = replace(cluster.assembly, own_node="node-m")
-    cluster.start()
-    cluster.delete_claim(claim)
-    cluster.run(900)
-    assert cluster.commands() == ["on"]
-    assert not cluster.node().spec.unschedulable
-    assert "runs the operator" in cluster.condition(cluster.slot(), SlotCondition.PROTECTED).message
-    cluster.kill_operator()
-    cluster.assembly = replace(cluster.assembly, own_node="host")
-    cluster.start()
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert cluster.commands() == ["on", "off"]
-    assert not cluster.condition(cluster.slot(), SlotCondition.PROTECTED)

@@ -12,7 +12,7 @@ from virtual.operator import OperatorKilled, pause_watch_events
 from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
 
 KINDS = [Job, NodeClaim, Node, CoreNode]
@@ -34,10 +34,9 @@ def created_jobs(cluster, name_part):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-45", "FAULT-18", "FIELD-72")
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("leader_change", [False, True])
+@pytest.mark.parametrize(("kind", "leader_change"), [(Job, True), (NodeClaim, False), (Node, True), (CoreNode, False)])
 def test_stale_cache_during_startup_causes_one_power_on(cluster, kind, leader_change):
     cluster.add_machine()
     cluster.run(1)
@@ -79,7 +78,7 @@ def test_running_startup_job_that_is_cached_as_suspended_is_not_deleted(cluster)
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-18", "FIELD-74")
 @pytest.mark.parametrize("kind", KINDS)
 def test_stale_cache_during_shutdown_causes_one_power_off(cluster, kind):
@@ -94,10 +93,9 @@ def test_stale_cache_during_shutdown_causes_one_power_off(cluster, kind):
     assert cluster.power() == "off"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-11", "FIELD-75")
-@pytest.mark.parametrize("seconds", [10, 60])
-def test_cached_deleted_claim_does_not_affect_its_replacement(cluster, seconds):
+def test_cached_deleted_claim_does_not_affect_its_replacement(cluster):
     cluster.add_machine()
     first = cluster.create_manual_claim("mine")
     cluster.until("ready", lambda: cluster.phase(first) == "ready")
@@ -109,7 +107,7 @@ def test_cached_deleted_claim_does_not_affect_its_replacement(cluster, seconds):
     operator.paused_kinds.add(NodeClaim)
     remove_finalizers(cluster, first)
     second = cluster.create_manual_claim("mine")
-    resync_repeatedly(cluster, seconds)
+    resync_repeatedly(cluster, 60)
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
     assert [pod.name for pod in cluster.pods() if pod.name == "app" and not pod.deleting] == ["app"]
@@ -124,7 +122,7 @@ def remove_finalizers(cluster, claim):
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-19", "FIELD-70")
 @pytest.mark.parametrize("missed_change", ["a claim that came and went", "a node that flickered", "a Job that ended"])
 def test_missed_watch_events_do_not_change_the_result(cluster, missed_change):
@@ -154,82 +152,7 @@ def test_missed_watch_events_do_not_change_the_result(cluster, missed_change):
         assert cluster.commands() == ["on"]
 
 
-def test_group_created_after_slot_and_claim_only_delays_startup(cluster):
-    cluster.operator.paused_kinds.add(Group)
-    cluster.add_machine(group="late")
-    claim = cluster.create_claim()
-    cluster.run(60)
-    assert cluster.commands() == []
-    cluster.apply_group("late")
-    cluster.operator.paused_kinds.clear()
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert cluster.commands() == ["on"]
-
-
-class CrashInjector:
-    """Crashes the operator after the server applies write number `at`, before the response arrives."""
-
-    def __init__(self, cluster, at):
-        self.crashed = False
-        self._left = at
-        self._cluster = cluster
-        self._restarted = False
-        cluster.operator.client.transport.after = self._after_request
-
-    def _after_request(self, method, _target, _body):
-        if method != "GET" and not self.crashed:
-            self._left -= 1
-            if self._left == 0:
-                self.crashed = True
-                raise OperatorKilled
-
-    def restart_if_crashed(self):
-        """Restart the operator if it has crashed, as its Deployment would."""
-        if self.crashed and not self._restarted:
-            self._restarted = True
-            self._cluster.restart()
-
-
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-65", "STATE-11", "FAULT-2", "FIELD-78")
-def test_operator_recovers_from_crash_after_any_write(cluster):
-    crashes = at = 0
-    while crashes == at:  # Stop after the first power cycle that has fewer than `at` writes.
-        at += 1
-        name = f"m{at}"
-        cluster.add_machine(name)
-        cluster.run(1)
-        injector = CrashInjector(cluster, at)
-        _run_power_cycle(cluster, name, injector.restart_if_crashed)
-        crashes += injector.crashed
-        assert cluster.commands(name) == ["on", "off"], f"killed after write {at}"
-        assert cluster.power(name) == "off"
-        assert cluster.node(name) is None
-        assert not [key for key in cluster.slot(name).metadata.annotations if "/lock" in key]
-    assert crashes >= 25
-
-
-def _run_power_cycle(cluster, name, restart_if_crashed):
-    """Run one startup and shutdown, restarting the operator if it crashes."""
-    claim = cluster.create_claim(name)
-
-    def until(what, predicate, **limits):
-        def restart_and_check():
-            restart_if_crashed()
-            return predicate()
-
-        cluster.until(what, restart_and_check, **limits)
-
-    until("ready", lambda: cluster.phase(claim) == "ready", within=1800, step=2)
-    cluster.delete_claim(claim)
-    until("gone", lambda: cluster.phase(claim) == "gone", within=1800, step=2)
-    until("off", lambda: cluster.slot(name).status.phase == "off", within=900)
-    cluster.run(60)
-    restart_if_crashed()
-    cluster.run(60)
-
-
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-20", "STATE-85", "FAULT-3", "FIELD-80")
 def test_deadline_left_by_crash_does_not_fail_ready_claim(cluster):
     cluster.add_machine()

@@ -6,7 +6,7 @@ from virtual.request_hooks import RequestHook
 
 from homelab_api.v2alpha1 import NodeReclaim
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
 def restart(cluster):
@@ -15,6 +15,7 @@ def restart(cluster):
     cluster.start()
 
 
+@pytest.mark.requirement("FIELD-78")
 def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cluster):
     def restart_before_unsuspend(trigger, commands):
         crash = RequestHook(
@@ -39,7 +40,6 @@ def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cl
     assert is_off_and_idle(cluster)
 
 
-@pytest.mark.slow
 def test_restart_does_not_change_ready_off_reclaimed_or_scheduled_machines(cluster):
     slots = ("claimed", "released", "reclaimed", "scheduled")
     for name in slots:

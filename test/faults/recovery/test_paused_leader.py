@@ -14,7 +14,7 @@ from harness.manager import LEASE_NAME
 
 from homelab_api.core import Lease
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(240), pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(240), pytest.mark.exhaustive]
 
 
 @pytest.fixture
@@ -73,7 +73,6 @@ def lease_transitions(harness):
     return harness.pool.client.get(Lease, LEASE_NAME, harness.pool.namespace).spec.lease_transitions or 0
 
 
-@pytest.mark.matrix
 @pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
 @pytest.mark.parametrize(
     "last_request",

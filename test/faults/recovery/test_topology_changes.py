@@ -23,6 +23,8 @@ def move_operator(cluster, node):
     return cluster.restart()
 
 
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-222", "FIELD-178", "SEC-13")
 def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -33,11 +35,14 @@ def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
     cluster.run(600)
     assert "runs the operator" in cluster.condition(cluster.slot(), "Protected").message
     assert cluster.commands() == ["on"]
+    assert not cluster.node().spec.unschedulable
     move_operator(cluster, "host")
     cluster.until("idle", lambda: is_off_and_idle(cluster), step=5)
+    assert cluster.commands() == ["on", "off"]
+    assert not cluster.condition(cluster.slot(), "Protected")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_operator_with_different_lease_finishes_operations_in_progress(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -72,7 +77,7 @@ def start_second_installation(cluster, *machines, **pool):
     return cluster.start_second_operator("attic")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("adopts", [False, True])
 def test_second_installation_ignores_machine_of_first_installation(cluster, adopts):
     cluster.add_machine()
@@ -94,7 +99,7 @@ def test_second_installation_ignores_machine_of_first_installation(cluster, adop
     assert other.bugs == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_machine_claimed_by_two_installations_goes_to_one_and_then_powers_off(cluster):
     cluster.add_machine()
     start_second_installation(cluster, "m")
@@ -138,7 +143,7 @@ def update_slot_node_name(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"kubernetesNodeName": "node-new"}}))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_machine_that_boots_under_new_name_is_powered_off_until_slot_is_updated(cluster):
     cluster.add_machine()
     cluster.rename_node("m", "node-new")
@@ -177,13 +182,12 @@ def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, claimed_a
     assert not cluster.condition(cluster.slot(), "NeedsHuman")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("named_by_mistake", [False, True])
-def test_single_node_outside_pools_runs_all_jobs(cluster, named_by_mistake):
+@pytest.mark.exhaustive
+def test_single_node_outside_pools_runs_all_jobs(cluster):
+    """The slot "last" names that node by mistake."""
     move_operator(cluster, "host")
     cluster.apply_group(adoptRunningMachines=True)
-    if named_by_mistake:
-        cluster.client.create_json(Node, cluster.slot_body("last", kubernetesNodeName="host"), "lab")
+    cluster.client.create_json(Node, cluster.slot_body("last", kubernetesNodeName="host"), "lab")
     machines = ("a1", "a2", "a3")
     for name in machines:
         cluster.add_machine(name)
@@ -195,12 +199,11 @@ def test_single_node_outside_pools_runs_all_jobs(cluster, named_by_mistake):
     assert ran_on == {pod.spec.node_name for pod in cluster.pods()} == {"host"}
     cluster.until("idle", lambda: all(is_off_and_idle(cluster, name) for name in machines), step=5)
     assert [node.name for node in cluster.client.list(CoreNode).items] == ["host"]
-    if named_by_mistake:
-        slot = cluster.slot("last")
-        assert cluster.condition(slot, "Protected")
-        cluster.client.delete(Node, "last", "lab")
-        cluster.annotate(slot, {names.ANNOTATION_ABANDON: slot.uid})
-        cluster.until("it is gone", lambda: cluster.slot("last") is None, within=30)
+    slot = cluster.slot("last")
+    assert cluster.condition(slot, "Protected")
+    cluster.client.delete(Node, "last", "lab")
+    cluster.annotate(slot, {names.ANNOTATION_ABANDON: slot.uid})
+    cluster.until("it is gone", lambda: cluster.slot("last") is None, within=30)
 
 
 def cordon_host(cluster, unschedulable):

@@ -25,6 +25,10 @@ def damage_of(*kinds):
     return [pytest.param(*row, id=name) for name, row in DAMAGE.items() if row[0] in kinds]
 
 
+def damage_named(*labels):
+    return [pytest.param(*DAMAGE[label], id=label) for label in labels]
+
+
 def patch_spec(cluster, obj, spec):
     return cluster.client.patch(type(obj), obj.name, "lab", MergePatch({"spec": spec}))
 
@@ -36,9 +40,23 @@ def start_with_schedule(cluster, closes_at):
     return claim
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-109")
-@pytest.mark.matrix(short=2)
-@pytest.mark.parametrize(("kind", "spec", "message"), damage_of(NodeClaim, Node, ScheduledMachine))
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("kind", "spec", "message"),
+    damage_named(
+        "claim without request",
+        "claim with text as slotRef",
+        "claim with empty slot name",
+        "claim without spec",
+        "slot with empty node name",
+        "slot without image",
+        "slot without spec",
+        "schedule with text as slotRef",
+        "schedule without spec",
+    ),
+)
 def test_machine_stays_on_until_object_is_corrected_and_others_keep_working(cluster, kind, spec, message):
     claim = start_with_schedule(cluster, closes_at="09:02")
     obj = {NodeClaim: claim, Node: cluster.slot(), ScheduledMachine: cluster.scheduled_machine()}[kind]
@@ -63,8 +81,11 @@ def test_machine_stays_on_until_object_is_corrected_and_others_keep_working(clus
     cluster.until("off", lambda: cluster.power() == "off", step=5)
 
 
-@pytest.mark.matrix
-@pytest.mark.parametrize(("kind", "spec", "message"), damage_of(NodeClaim))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("kind", "spec", "message"),
+    damage_named("claim without group", "claim with unknown call", "claim with text as spec"),
+)
 def test_deleting_unreadable_claim_powers_off_its_machine(cluster, kind, spec, message):
     claim = cluster.claim_and_wait_until_ready()
     assert message in patch_spec(cluster, claim, spec).unreadable_reason
@@ -89,6 +110,7 @@ def test_unreadable_claims_do_not_power_on_and_can_be_deleted(cluster):
     assert cluster.commands() == []
 
 
+@pytest.mark.slow
 def test_autoscaler_cannot_release_unreadable_claim(cluster):
     claim = patch_spec(cluster, cluster.claim_and_wait_until_ready(), {"request": None})
     cluster.add_machine("off")
@@ -102,6 +124,7 @@ def test_autoscaler_cannot_release_unreadable_claim(cluster):
     assert [entry.wants_machine for entry in cluster.claims()] == [True, True]
 
 
+@pytest.mark.exhaustive
 def test_claim_survives_while_node_name_is_unreadable(cluster):
     slot = cluster.slot()
     patch_spec(cluster, slot, {"kubernetesNodeName": None})
@@ -126,7 +149,9 @@ def test_deleted_unreadable_slot_names_the_annotation_that_releases_it(cluster):
 
 
 @pytest.mark.matrix
-@pytest.mark.parametrize(("kind", "spec", "message"), damage_of(ScheduledMachine))
+@pytest.mark.parametrize(
+    ("kind", "spec", "message"), damage_named("schedule with text as schedule", "schedule without spec")
+)
 def test_unreadable_schedule_can_be_deleted(cluster, kind, spec, message):
     start_with_schedule(cluster, closes_at="18:00")
     assert message in patch_spec(cluster, cluster.scheduled_machine(), spec).unreadable_reason
@@ -136,7 +161,7 @@ def test_unreadable_schedule_can_be_deleted(cluster, kind, spec, message):
     cluster.until("deleted", lambda: cluster.scheduled_machine() is None and cluster.power() == "off", step=10)
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("kind", "spec", "message"), damage_of(NodeReclaim))
 def test_unreadable_reclaim_keeps_its_machine_on_until_it_is_deleted(cluster, kind, spec, message):
     cluster.claim_and_wait_until_ready()
@@ -150,7 +175,7 @@ def test_unreadable_reclaim_keeps_its_machine_on_until_it_is_deleted(cluster, ki
     cluster.until("deleted", lambda: cluster.get(kind, "m") is None)
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("kind", "spec", "message"), damage_of(Group))
 def test_unreadable_pool_is_frozen_and_other_pools_keep_working(cluster, kind, spec, message):
     cluster.apply_group("second")

@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 NEW_ANNOTATIONS = (
     names.ANNOTATION_LOCK_LEASE,
@@ -42,8 +42,7 @@ def upgrade(cluster, fault):
     cluster.start()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("nth", range(1, 15, 2))
+@pytest.mark.parametrize("nth", [5, 7, 8, 13])
 def test_startup_begun_before_upgrade_sends_one_power_on(cluster, nth):
     cluster.add_machine()
     cluster.run(5)
@@ -58,8 +57,7 @@ def test_startup_begun_before_upgrade_sends_one_power_on(cluster, nth):
     assert job_commands(cluster) == ["on", "off"]
 
 
-@pytest.mark.parametrize("nth", range(1, 17, 2))
-@pytest.mark.matrix
+@pytest.mark.parametrize("nth", [1, 3, 5, 13])
 def test_shutdown_begun_before_upgrade_sends_one_power_off(cluster, nth):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

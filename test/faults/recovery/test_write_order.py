@@ -171,7 +171,6 @@ def test_claim_emits_one_detailed_event_per_transition(claim_lifecycle):
     assert "completed (NodeDeleted), attempt 1" in completed
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-127")
 def test_attempt_and_last_claim_summary_are_written_once(claim_lifecycle):
     stamped = [

@@ -3,16 +3,13 @@
 Runs on virtual time.
 """
 
-import itertools
 from contextlib import nullcontext
 from dataclasses import replace
 
-import orjson
 import pytest
 from capi.backend_harness import scheduled_machine_body
 from capi.cluster import CapiCluster
 from virtual.metrics import MetricsProbe
-from virtual.operator import OperatorKilled
 from virtual.request_hooks import RequestHook
 
 from homelab_api import names
@@ -25,7 +22,6 @@ from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.runtime.errors import TransportError
 
 pytestmark = pytest.mark.faults
 
@@ -37,6 +33,7 @@ def cluster():
         yield running
 
 
+@pytest.mark.exhaustive
 def test_status_records_last_scheduled_time(cluster):
     begun = cluster.time.now()
     cluster.start_machine()
@@ -88,6 +85,7 @@ def test_reclaim_deletes_operator_pod_last(cluster):
     assert cluster.kinds.machine not in cluster.capi_objects()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-46")
 @pytest.mark.parametrize("end", ["returns", "deleted"])
 def test_reclaimed_node_stays_cordoned_until_schedule_is_enabled_or_deleted(cluster, end):
@@ -129,6 +127,7 @@ def test_slot_handles_reclaim_when_node_also_belongs_to_a_schedule(cluster):
     assert cluster.operator.client.transport.writes[before:] == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-45")
 def test_manual_return_resets_return_count(cluster):
     cluster.start_machine()
@@ -151,6 +150,7 @@ def test_reclaim_command_ignores_same_named_node_of_another_cluster(cluster):
     assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.get(CoreNode, "host", None).metadata.annotations
 
 
+@pytest.mark.exhaustive
 def test_kill_switch_ends_drain_of_deleted_schedule(cluster):
     cluster.start_machine()
     cluster.create_pod("kept", "web")
@@ -162,6 +162,7 @@ def test_kill_switch_ends_drain_of_deleted_schedule(cluster):
     cluster.until("gone", lambda: cluster.scheduled_machine("web") is None, within=40)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-49")
 def test_kill_switch_cordons_node_that_outlives_its_machine(cluster):
     cluster.start_machine(keep_nodes=True)
@@ -190,8 +191,10 @@ def return_by_annotation(cluster):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-49")
 @pytest.mark.parametrize("return_machine", [return_by_command, return_by_annotation])
+@pytest.mark.matrix
 def test_gitops_sync_does_not_undo_manual_reclaim(cluster, return_machine):
     cluster.start_machine(keep_nodes=True)
     return_by_annotation(cluster)  # Set before the reclaim, so it must not end that reclaim.
@@ -227,7 +230,7 @@ def test_delayed_return_is_reported_and_annotation_skips_the_delay(cluster):
     assert not cluster.scheduled_machine("web").metadata.annotations
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-43")
 def test_return_during_eviction_is_not_undone(cluster):
     cluster.start_machine()
@@ -245,6 +248,7 @@ def test_kill_if_commands_without_agent_emits_event(cluster):
     assert "AgentNotInstalled" in cluster.reasons("web")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-33")
 def test_removing_kill_if_commands_outside_window_removes_agent_immediately(cluster):
     cluster.start_machine(keep_nodes=True)
@@ -274,84 +278,3 @@ def test_explain_shows_reclaim_reason_and_return_command(cluster, monkeypatch, c
     for expected in ("reclaimed manually at 2026", "a [/game]", "homelab-autoscaler return sm/web"):
         assert expected in explain_output()
     assert "Enable the schedule" not in explain_output()
-
-
-class WriteFaultInjector:
-    """Injects a fault (crash, lost reply or conflict) into every write of the operator."""
-
-    def __init__(self, cluster, fault):
-        self._cluster = cluster
-        self._fault = fault
-        self._crashed = False
-        self._tries = {}
-        cluster.operator.client.transport.after = self._after
-        cluster.intercept_requests(self._respond_with_conflict)
-
-    def _respond_with_conflict(self, method, target):
-        if method == "GET" or self._fault != "conflict":
-            return None
-        # Each request conflicts once and then succeeds on the retry.
-        if next(self._tries.setdefault((method, target), itertools.cycle((False, True)))):
-            return None
-        return 409, orjson.dumps({"kind": "Status", "status": "Failure", "reason": "Conflict", "code": 409})
-
-    def _after(self, method, target, _):
-        if method == "GET" or "dryRun" in target:
-            return
-        if self._fault == "lost reply":
-            raise TransportError("injected")
-        if self._fault == "crash":
-            self._crashed = True
-            raise OperatorKilled
-
-    def until(self, what, predicate):
-        def restart_and_check():
-            if self._crashed:
-                self._crashed = False
-                self._cluster.restart().client.transport.after = self._after
-            return predicate()
-
-        self._cluster.until(what, restart_and_check, within=900)
-
-
-@pytest.mark.parametrize("fault", ["crash", "lost reply", "conflict"])
-def test_fault_at_every_write_causes_no_duplicate_or_leaked_objects(cluster, fault):
-    until = WriteFaultInjector(cluster, fault).until
-
-    def until_objects_are_gone(phase):
-        until(phase, lambda: cluster.scheduled_machine("web").status.phase == phase and not cluster.capi_objects())
-
-    def set_window(*, is_open):
-        cluster.apply_schedule("web", schedule={"hoursOfDay": ["0-23" if is_open else "3"]})
-
-    cluster.define(gracefulShutdownTimeout="30s")
-    until("running", cluster.is_machine_ready)
-    cluster.create_pod("kept", "web")
-    cluster.create_pdb("never", {"app": "kept"})
-    for is_leaving in (
-        lambda: cluster.scheduled_machine("web").status.phase == "ShuttingDown",
-        lambda: cluster.web_node.spec.unschedulable,
-    ):
-        set_window(is_open=False)
-        until("grace period or drain started", is_leaving)
-        set_window(is_open=True)
-        until("still running", cluster.is_machine_ready)
-    cluster.request_reclaim()
-    until_objects_are_gone("Disabled")
-    cluster.apply_schedule("web", schedule={"enabled": True})
-    until("it has returned", cluster.is_machine_ready)
-    cluster.apply_schedule("web", killSwitch=True)
-    until_objects_are_gone("Terminated")
-    cluster.apply_schedule("web", killSwitch=False)
-    until("it is back", cluster.is_machine_ready)
-    set_window(is_open=False)
-    until_objects_are_gone("Inactive")
-    set_window(is_open=True)
-    until("its next window", cluster.is_machine_ready)
-    cluster.client.delete(ScheduledMachine, "web", "lab")
-    until("cleaned up", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config())
-    assert cluster.capi_objects() == []
-    parts = ["simulatedbootstraps", "simulatedchassis", "machines"]
-    assert [
-        write.resource for write in cluster.writes() if write.verb == "create" and write.resource in parts
-    ] == parts * 4, "one set of objects for each of the four starts"

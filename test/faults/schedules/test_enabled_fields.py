@@ -79,7 +79,8 @@ def web(request, monkeypatch):
         yield Subject(cluster, "node-m" if request.param == "slot" else "web")
 
 
-@pytest.mark.requirement("SCHEDULE-82")
+@pytest.mark.requirement("SCHEDULE-31", "SCHEDULE-33", "SCHEDULE-82")
+@pytest.mark.matrix
 def test_spec_enabled_removes_the_machine_gracefully_and_yields_to_the_kill_switch(web):
     web.start(INLINE, gracefulShutdownTimeout="60s")
     assert web.current.status.ready
@@ -97,6 +98,7 @@ def test_spec_enabled_removes_the_machine_gracefully_and_yields_to_the_kill_swit
     web.wait_for("Active")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-90")
 @pytest.mark.matrix
 @pytest.mark.parametrize("shape", SCHEDULES)
@@ -127,6 +129,7 @@ def test_return_keeps_a_field_false_that_a_user_set_before_the_reclaim(web, shap
 
 @pytest.mark.requirement("RECLAIM-91")
 @pytest.mark.slow
+@pytest.mark.matrix
 def test_return_keeps_a_field_false_that_a_user_set_after_an_automatic_return(web):
     web.start(REFERENCE, gracefulShutdownTimeout="1h")
     web.reclaim()

@@ -13,7 +13,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
 @pytest.fixture(autouse=True)
@@ -54,7 +54,6 @@ def test_node_is_cordoned_at_once_and_powered_off_when_its_last_pod_is_gone(clus
     cluster.until("off", lambda: "off" in job_commands(cluster), within=30)
 
 
-@pytest.mark.matrix
 @pytest.mark.requirement("DRAIN-12")
 @pytest.mark.parametrize("change", [reopen_window, protect])
 def test_cordon_is_removed_if_the_machine_stays_after_all(cluster, change):

@@ -14,7 +14,7 @@ from homelab_autoscaler.runtime import KindNotServedError
 from homelab_autoscaler.schedule.backend.capi.discovery import model_for
 from homelab_simulation.clusterapi import ClusterApi
 
-pytestmark = [pytest.mark.faults, pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 def model(resource):

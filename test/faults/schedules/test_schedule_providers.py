@@ -70,6 +70,7 @@ def running(cluster, provider):
     return provider
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-101")
 def test_answer_is_stored_before_the_claim_is_created_and_inactive_starts_the_grace_period(cluster, running):
     writes = cluster.writes()
@@ -127,6 +128,7 @@ def test_last_answer_holds_through_every_unresolved_case_and_a_restart(cluster, 
     wait_until_off(cluster)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-102")
 def test_provider_that_never_answered_is_inactive_also_after_an_override(cluster, provider):
     provider.report(active=True, conditions=NOT_READY)
@@ -142,8 +144,10 @@ def test_provider_that_never_answered_is_inactive_also_after_an_override(cluster
     wait_until_off(cluster)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("before", ["inline", "reference", "manual claim"])
+@pytest.mark.matrix
 def test_mistyped_reference_keeps_a_running_machine_on(cluster, provider, before):
     provider.report(active=True)
     if before == "manual claim":
@@ -160,6 +164,7 @@ def test_mistyped_reference_keeps_a_running_machine_on(cluster, provider, before
     assert message.startswith('spec.schedule.name: TideSchedule "harbour" does not exist')
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.usefixtures("provider")
 def test_mistyped_reference_does_not_keep_a_machine_on_beyond_another_sources_claim(cluster):
@@ -194,6 +199,7 @@ def test_mistyped_reference_does_not_inherit_an_open_window(cluster):
     assert (cluster.commands(), [claim for claim in cluster.claims() if claim.active]) == ([], [])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("schedule", [ALWAYS_CLOSED, {**ALWAYS_OPEN, "enabled": False}])
 @pytest.mark.usefixtures("provider")
@@ -204,6 +210,7 @@ def test_mistyped_reference_keeps_a_machine_off(cluster, schedule):
     assert (reason(cluster), cluster.claims()) == ("ProviderNotFound", [])
 
 
+@pytest.mark.exhaustive
 def test_on_demand_slot_can_be_claimed_only_while_the_provider_is_active(cluster, provider):
     provider.report(active=False)
     define(cluster, mode="OnDemand")
@@ -219,6 +226,7 @@ def test_on_demand_slot_can_be_claimed_only_while_the_provider_is_active(cluster
     wait_until_off(cluster)
 
 
+@pytest.mark.exhaustive
 def test_deleted_claim_skips_the_machine_until_the_provider_is_active_again(cluster, running):
     (claim,) = cluster.claims()
     cluster.client.delete(type(claim), claim.name, NAMESPACE)
@@ -233,6 +241,7 @@ def test_deleted_claim_skips_the_machine_until_the_provider_is_active_again(clus
     cluster.until("claimed again", lambda: any(claim.wants_machine for claim in cluster.claims()), within=300)
 
 
+@pytest.mark.exhaustive
 def test_freeze_keeps_the_machine_on_when_the_provider_becomes_inactive(cluster, running):
     group = cluster.get(Group, "pool")
     cluster.annotate(group, {ANNOTATION_FREEZE: format_time(cluster.time.now() + timedelta(minutes=10))})
@@ -275,6 +284,7 @@ def test_watch_stops_when_no_schedule_refers_to_its_kind(cluster, provider):
     assert "SpotScheduleResolved" not in [entry.type for entry in status.conditions]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("stored", [{"resolved": True, "active": True}, None])
 def test_cluster_api_machine_stays_when_the_provider_is_missing_at_a_takeover(stored):

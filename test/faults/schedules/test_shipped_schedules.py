@@ -106,6 +106,7 @@ def test_boundary_is_met_after_the_clock_jumps(cluster):
     assert provider.status.active is True
 
 
+@pytest.mark.slow
 def test_stored_invalid_spec_keeps_the_machine_on_until_it_is_fixed(cluster):
     provider = Provider(cluster, windows=UNTIL_09_02)
     follow(cluster, provider)
@@ -133,6 +134,7 @@ def test_window_that_closed_while_the_operator_was_down_claims_no_machine(cluste
     assert not [write for write in cluster.writes() if write.resource == "nodeclaims"]
 
 
+@pytest.mark.slow
 def test_window_that_reopened_while_the_operator_was_down_keeps_the_machine_on(cluster):
     provider = Provider(cluster, windows=[*UNTIL_09_02, {"from": "09:04", "to": "10:00"}])
     follow(cluster, provider)

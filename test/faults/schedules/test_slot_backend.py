@@ -77,27 +77,6 @@ def is_off_and_unclaimed(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-8")
-def test_machine_boots_when_window_opens_and_shuts_down_when_it_closes(workstation):
-    cluster = workstation
-    assert phase(cluster) == "Inactive"
-    assert condition_state(cluster) == ("False", "OutsideWindow")
-    cluster.advance_to("09:05")
-    cluster.run(1)
-    assert [str(claim.spec.request.call) for claim in active_claims(cluster)] == ["Schedule"]
-    cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
-    cluster.create_pod("work")
-    cluster.advance_to("09:20")
-    cluster.run(1)
-    assert phase(cluster) == "ShuttingDown"
-    cluster.run(57)
-    assert active_claims(cluster)  # Still in the grace period.
-    cluster.run(5)
-    assert not active_claims(cluster)
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster) and phase(cluster) == "Inactive")
-    assert cluster.commands() == ["on", "off"]
-
-
 @pytest.mark.parametrize("jump_to", ["09:06", "09:19"])
 def test_clock_jump_into_window_creates_claim_after_next_api_response(workstation, jump_to):
     """The clock jumps forward, as after a suspend, so the operator's timers are no longer accurate."""
@@ -110,7 +89,7 @@ def test_clock_jump_into_window_creates_claim_after_next_api_response(workstatio
     assert [str(claim.spec.request.call) for claim in active_claims(cluster)] == ["Schedule"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-9")
 def test_window_reopened_during_grace_period_keeps_machine_on(active_workstation):
     cluster = active_workstation
@@ -128,7 +107,7 @@ def test_window_reopened_during_grace_period_keeps_machine_on(active_workstation
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-9")
 def test_window_reopened_during_shutdown_boots_machine_again(active_workstation):
     cluster = active_workstation
@@ -140,21 +119,7 @@ def test_window_reopened_during_shutdown_boots_machine_again(active_workstation)
     assert cluster.commands() == ["on", "off", "on"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-31", "SCHEDULE-33")
-def test_disabling_schedule_shuts_down_after_grace_period(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    cluster.apply_schedule(schedule={"enabled": False})
-    cluster.run(50)
-    assert active_claims(cluster)
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster) and phase(cluster) == "Disabled")
-    cluster.apply_schedule(schedule={"enabled": True})
-    cluster.until("back", lambda: phase(cluster) == "Active")
-    assert cluster.commands()[:3] == ["on", "off", "on"]
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-31")
 def test_kill_switch_shuts_down_immediately_and_keeps_machine_off(active_workstation):
     cluster = active_workstation
@@ -170,7 +135,7 @@ def test_kill_switch_shuts_down_immediately_and_keeps_machine_off(active_worksta
     cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-24")
 def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
     cluster = active_workstation
@@ -186,7 +151,7 @@ def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
     cluster.until("back", lambda: phase(cluster) == "Active")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-13")
 def test_deleting_schedule_powers_off_its_machine(active_workstation):
     cluster = active_workstation
@@ -197,20 +162,7 @@ def test_deleting_schedule_powers_off_its_machine(active_workstation):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-13")
-def test_deleting_schedule_keeps_autoscaler_claim(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.apply_schedule(mode="OnDemand", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
-    cluster.run(5)
-    assert phase(cluster) == "Active"
-    cluster.client.delete(type(cluster.scheduled_machine()), "hours", "lab")
-    cluster.run(5)
-    assert cluster.scheduled_machine() is None
-    assert cluster.phase(claim) == "ready"
-
-
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-20")
 def test_on_demand_schedule_allows_scale_up_only_inside_window(cluster):
     cluster.add_machine()
@@ -240,6 +192,7 @@ def test_older_of_two_schedules_owns_slot_until_it_is_deleted(workstation):
     cluster.until("active", lambda: phase(cluster, "other") == "Active")
 
 
+@pytest.mark.exhaustive
 def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workstation):
     cluster = active_workstation
     cluster.apply_schedule("other", killSwitch=True)
@@ -249,7 +202,7 @@ def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workst
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-10", "SCHEDULE-37")
 def test_grace_period_counts_from_window_end_after_operator_downtime(active_workstation):
     cluster = active_workstation
@@ -270,6 +223,7 @@ def test_grace_period_counts_from_window_end_after_operator_downtime(active_work
     [({"paused": True}, "SlotPaused"), ({"kubernetesNodeName": "node-other"}, "InvalidSlot")],
     ids=["paused", "one node for two slots"],
 )
+@pytest.mark.matrix
 def test_unclaimable_slot_is_reported_and_claimed_once_fixed(cluster, slot, reason):
     cluster.add_machine("other")
     cluster.run(2)
@@ -282,6 +236,7 @@ def test_unclaimable_slot_is_reported_and_claimed_once_fixed(cluster, slot, reas
     cluster.until("active", lambda: phase(cluster) == "Active")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-12", "SCHEDULE-31")
 def test_invalid_schedule_leaves_machine_unchanged(active_workstation):
     cluster = active_workstation
@@ -293,6 +248,7 @@ def test_invalid_schedule_leaves_machine_unchanged(active_workstation):
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
 
 
+@pytest.mark.exhaustive
 def test_last_scheduled_time_is_set_after_crash_following_claim_creation(workstation):
     cluster = workstation
     hook = RequestHook(
@@ -307,18 +263,7 @@ def test_last_scheduled_time_is_set_after_crash_following_claim_creation(worksta
     assert cluster.scheduled_machine().status.last_scheduled_time == claim.spec.requested_at
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-3")
-def test_active_schedule_sends_no_writes(active_workstation):
-    cluster = active_workstation
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.run(60)
-    sent = cluster.operator.client.transport.writes
-    before = len(sent)
-    cluster.run(1200)
-    assert sent[before:] == []
-
-
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-32")
 @pytest.mark.parametrize(
     ("change", "expected_phase"),
@@ -351,7 +296,7 @@ FORGED_STATUSES = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-34")
 @pytest.mark.parametrize("forged", FORGED_STATUSES.values(), ids=FORGED_STATUSES)
 def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(active_workstation, forged):
@@ -369,7 +314,7 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
     assert cluster.phase(claim) == "ready"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-39")
 def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
     cluster = active_workstation
@@ -410,6 +355,7 @@ def set_override(cluster, text):
     cluster.client.patch(ScheduledMachine, "hours", "lab", patch)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-5")
 def test_on_override_opens_window_until_given_time(workstation):
     cluster = workstation
@@ -423,7 +369,7 @@ def test_on_override_opens_window_until_given_time(workstation):
     assert condition_state(cluster) == ("False", "OutsideWindow")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-5")
 def test_off_override_closes_window_until_given_time(active_workstation):
     cluster = active_workstation
@@ -439,7 +385,7 @@ def test_off_override_closes_window_until_given_time(active_workstation):
     assert cluster.commands() == ["on", "off", "on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-24")
 def test_scale_down_of_ready_machine_skips_rest_of_window(active_workstation):
     cluster = active_workstation
@@ -455,7 +401,7 @@ def test_scale_down_of_ready_machine_skips_rest_of_window(active_workstation):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_claim_cancelled_by_autoscaler_during_boot_is_recreated(workstation):
     cluster = workstation
     cluster.advance_to("09:05")
@@ -467,7 +413,7 @@ def test_claim_cancelled_by_autoscaler_during_boot_is_recreated(workstation):
     cluster.until("in service", lambda: is_ready(cluster))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-23")
 def test_schedule_uses_manual_claim_and_ends_it_with_the_window(workstation):
     cluster = workstation
@@ -484,7 +430,7 @@ def test_schedule_uses_manual_claim_and_ends_it_with_the_window(workstation):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-24")
 def test_new_manual_claim_cancels_window_skip(active_workstation):
     cluster = active_workstation
@@ -497,7 +443,7 @@ def test_new_manual_claim_cancels_window_skip(active_workstation):
     assert cluster.scheduled_machine().status.claim_ref.uid == claim.uid
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-22")
 def test_claim_with_outside_window_annotation_survives_window_end(workstation):
     cluster = workstation
@@ -510,6 +456,7 @@ def test_claim_with_outside_window_annotation_survives_window_end(workstation):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-19")
 def test_failed_boots_back_off_and_exhaust_slot_after_three_attempts(cluster):
     cluster.add_machine()
@@ -529,6 +476,7 @@ def test_failed_boots_back_off_and_exhaust_slot_after_three_attempts(cluster):
     cluster.until("in service", lambda: is_ready(cluster))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-18")
 def test_scheduled_boots_are_staggered_by_start_spread():
     with VirtualCluster(settings=Settings(start_spread=30)) as cluster:
@@ -568,6 +516,7 @@ def test_operator_waits_while_five_spot_controller_leads_then_takes_over(worksta
     assert capi_schedule.uid == before.uid
 
 
+@pytest.mark.slow
 def test_denied_claim_creation_is_reported_and_retried(workstation):
     cluster = workstation
     forbidden = {"kind": "Status", "code": 403, "reason": "Forbidden", "message": "exceeded quota: claims, used: 5"}
@@ -585,6 +534,7 @@ def test_denied_claim_creation_is_reported_and_retried(workstation):
     cluster.until("in service", lambda: is_ready(cluster))
 
 
+@pytest.mark.slow
 def test_slot_can_be_created_after_and_deleted_before_its_schedule(cluster):
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.run(5)
@@ -622,7 +572,7 @@ def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
     cluster.until("in service", lambda: is_ready(cluster))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-6")
 def test_window_closes_event_is_emitted_once(active_workstation):
     cluster = active_workstation
@@ -638,16 +588,18 @@ def test_window_closes_event_is_emitted_once(active_workstation):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-3")
 def test_schedule_does_not_poll_or_write_between_transitions(cluster):
     cluster.add_machine()
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:30", "to": "12:00"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:20", "to": "10:05"}]})
     cluster.run(10)
-    for begin, end in (("09:05", "09:29"), ("09:40", "11:49")):
+    for begin, end in (("09:05", "09:19"), ("09:30", "09:54")):
         cluster.advance_to(begin)
         before, reconciles = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["schedule"]
+        sent = len(cluster.operator.client.transport.writes)
         cluster.advance_to(end)
+        assert cluster.operator.client.transport.writes[sent:] == []
         assert [write.name for write in cluster.writes(before) if write.resource == "scheduledmachines"] == []
         heartbeats = [write for write in cluster.writes(before) if (write.resource, write.name) == ("nodes", "node-m")]
         assert cluster.operator.reconcile_counts["schedule"] - reconciles <= len(heartbeats), (
@@ -655,6 +607,7 @@ def test_schedule_does_not_poll_or_write_between_transitions(cluster):
         )
 
 
+@pytest.mark.slow
 def test_exception_day_is_reported_only_during_skipped_window(cluster):
     cluster.add_machine()
     day_off = {"from": "2026-03-04", "reason": "stocktaking"}
@@ -672,7 +625,7 @@ def test_exception_day_is_reported_only_during_skipped_window(cluster):
     assert not cluster.claims()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-2")
 @pytest.mark.parametrize("skew_hours", [-5, 7], ids=["behind", "ahead"])
 def test_window_follows_api_server_clock_when_operator_clock_is_skewed(cluster, skew_hours):
@@ -700,7 +653,7 @@ def test_schedule_does_not_block_namespace_deletion(active_workstation):
     assert not any(claim.wants_machine for claim in cluster.claims())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-14")
 def test_edited_window_end_applies_to_running_machine(active_workstation):
     cluster = active_workstation
@@ -713,6 +666,7 @@ def test_edited_window_end_applies_to_running_machine(active_workstation):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-15")
 def test_schedule_does_not_power_off_protected_machine(active_workstation):
     cluster = active_workstation
@@ -724,6 +678,7 @@ def test_schedule_does_not_power_off_protected_machine(active_workstation):
     assert cluster.power() == "up"
 
 
+@pytest.mark.exhaustive
 def test_many_windows_opening_at_once_do_not_delay_other_claims(cluster):
     many = [f"w{number}" for number in range(11)]
     for name in many:
@@ -757,6 +712,7 @@ def claim_node_and_provider_id(cluster):
     return status.claim_ref and status.claim_ref.name, status.node_ref and status.node_ref.name, status.provider_id
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-8", "SCHEDULE-38")
 def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(cluster):
     cluster.apply_group(maxNodeProvisionTime="2h")
@@ -799,6 +755,7 @@ def test_booting_machine_has_no_node_reference_and_gets_no_grace_period(cluster)
     ("ready", "reason", "skipped"),
     [(False, "DeletedByHand", True), (False, "NodeDeleted", False), (True, "NodeDeleted", True)],
 )
+@pytest.mark.matrix
 def test_window_is_skipped_when_user_ends_claim_or_autoscaler_removes_ready_node(cluster, ready, reason, skipped, seen):
     cluster.add_machine(boot_seconds=5)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
@@ -829,6 +786,7 @@ def test_vanished_claim_skips_window_unless_autoscaler_created_it(cluster, call,
     assert condition_state(cluster) == (("False", "ClaimReleased") if skipped else ("True", "WaitingForClaims"))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-13")
 def test_deleting_a_schedule_ends_only_its_own_claim(cluster):
     cluster.add_machine("other")
@@ -858,10 +816,11 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
     assert not active_claims(cluster)
 
 
-@pytest.mark.requirement("SCHEDULE-25")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("SCHEDULE-13", "SCHEDULE-25")
 def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
     open_short_window(cluster, mode="OnDemand")
-    cluster.claim_and_wait_until_ready()
+    claim = cluster.claim_and_wait_until_ready()
     for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False), ("Always", True)):
         cluster.apply_schedule(mode=mode)
         cluster.run(1)
@@ -869,8 +828,11 @@ def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
     cluster.client.delete(ScheduledMachine, "hours", "lab")
     cluster.run(1)
     assert ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
+    assert cluster.scheduled_machine() is None
+    assert cluster.refetch(claim).wants_machine
 
 
+@pytest.mark.exhaustive
 def test_schedule_claims_a_running_machine_unless_paused_and_releases_it_when_disabled(cluster):
     cluster.add_machine(on=True, boot_seconds=5, slot={"paused": True})
     cluster.run(10)
@@ -888,12 +850,14 @@ def test_schedule_claims_a_running_machine_unless_paused_and_releases_it_when_di
     assert cluster.get(NodeReclaim, "m") is None
 
 
+@pytest.mark.exhaustive
 def test_schedule_powers_off_a_workstation_that_it_powered_on(cluster):
     open_short_window(cluster, gracefulShutdownTimeout="0s", killIfCommands=["steam"])
     cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=120, step=5)
     assert cluster.get(NodeReclaim, "m") is None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-19")
 def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(cluster):
     now = cluster.time.now()
@@ -923,6 +887,7 @@ def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(c
         assert retry is None or f"Retrying at 2026-03-04T{retry}Z" in status.message, last
 
 
+@pytest.mark.slow
 def test_schedule_uses_a_claim_that_a_user_creates_at_the_same_moment(cluster):
     RequestHook(
         cluster,

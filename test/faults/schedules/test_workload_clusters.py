@@ -97,6 +97,7 @@ def end_outage(world):
         world.restart()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-1")
 def test_node_is_tainted_configured_and_drained_in_its_workload_cluster(running):
     assert [taint.to_json() for taint in running.web_node.spec.taints] == [TAINT]
@@ -145,9 +146,9 @@ def test_only_the_reclaim_request_of_the_workload_node_is_carried_out(running):
     assert not running.scheduled_machine("web").spec.schedule.enabled
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.requirement("WORKLOAD-3")
-@pytest.mark.parametrize("outage", OUTAGES)
+@pytest.mark.parametrize("outage", ["refused", "revoked", "deleted", "exec", "forbidden", "disabled"])
 def test_machine_stays_until_its_cluster_can_be_used_again(running, outage):
     reason, begin = OUTAGES[outage]
     begin(running)
@@ -169,7 +170,7 @@ def test_machine_stays_until_its_cluster_can_be_used_again(running, outage):
 
 @pytest.mark.matrix
 @pytest.mark.requirement("WORKLOAD-4")
-@pytest.mark.parametrize("outage", OUTAGES)
+@pytest.mark.parametrize("outage", ["refused", "deleted", "other-key", "forbidden", "disabled"])
 def test_no_machine_is_created_while_the_named_kubeconfig_cannot_be_used(world, outage):
     reason, begin = OUTAGES[outage]
     begin(world)
@@ -181,6 +182,7 @@ def test_no_machine_is_created_while_the_named_kubeconfig_cannot_be_used(world, 
     world.until("the machine is ready", world.is_machine_ready, within=60)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-5")
 def test_kill_switch_removes_the_machine_of_an_unreachable_cluster(running):
     running.unreachable.add("https://workload")
@@ -188,7 +190,7 @@ def test_kill_switch_removes_the_machine_of_an_unreachable_cluster(running):
     wait_until_removed(running)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 @pytest.mark.requirement("WORKLOAD-5")
 def test_abandon_ends_the_deletion_and_keeps_the_machine_of_an_unreachable_cluster(running):
     running.unreachable.add("https://workload")
@@ -202,7 +204,6 @@ def test_abandon_ends_the_deletion_and_keeps_the_machine_of_an_unreachable_clust
     assert "deletionTimestamp" not in machine(running)["metadata"]
 
 
-@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-5")
 def test_reclaim_that_an_outage_interrupts_cordons_the_remaining_node_afterwards(world):
     world.start_machine(keep_nodes=True)
@@ -221,9 +222,9 @@ def test_reclaim_that_an_outage_interrupts_cordons_the_remaining_node_afterwards
     assert not world.has_agent_config()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-5")
 @pytest.mark.parametrize(("outage", "waits"), [("refused", True), ("deleted", False)])
+@pytest.mark.matrix
 def test_deletion_waits_to_clean_up_a_node_unless_the_secret_is_gone(world, outage, waits):
     world.start_machine(keep_nodes=True, nodeTaints=[TAINT])
     edit(world, schedule=CLOSED)
@@ -241,6 +242,7 @@ def test_deletion_waits_to_clean_up_a_node_unless_the_secret_is_gone(world, outa
 @pytest.mark.slow
 @pytest.mark.requirement("WORKLOAD-7")
 @pytest.mark.parametrize("change", ["reference", "content"])
+@pytest.mark.matrix
 def test_node_of_another_cluster_does_not_replace_the_known_node(running, change):
     running.create_pdb("never", {"app": "work"})
     running.store_kubeconfig(kubeconfig("https://other"), "other" if change == "reference" else "home-kubeconfig")
@@ -251,9 +253,8 @@ def test_node_of_another_cluster_does_not_replace_the_known_node(running, change
     assert pods(running) == ["work"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-7")
-@pytest.mark.matrix
 @pytest.mark.parametrize(
     "spec", [{"clusterName": "other"}, {"kubeconfigSecretRef": {"name": "restricted", "key": "config"}}], ids=str
 )
@@ -266,7 +267,7 @@ def test_running_machine_is_drained_in_its_cluster_after_a_spec_change(running, 
     assert len(running.connections) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-8")
 def test_control_plane_node_of_a_workload_cluster_is_protected(running):
     running.patch_node_metadata(labels={"node-role.kubernetes.io/control-plane": ""})
@@ -276,7 +277,6 @@ def test_control_plane_node_of_a_workload_cluster_is_protected(running):
     assert (reported(running, "MachineReady")[0], pods(running)) == ("NodeProtected", ["work"])
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("WORKLOAD-8")
 @pytest.mark.matrix
 @pytest.mark.parametrize("is_reachable", [True, False])
@@ -297,9 +297,8 @@ def test_operators_only_node_is_protected_in_a_cluster_that_manages_itself(is_re
         assert "deletionTimestamp" not in machine(world)["metadata"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("WORKLOAD-1")
-@pytest.mark.matrix
 @pytest.mark.parametrize("outage", ["deleted", "forbidden"])
 def test_machine_without_a_readable_secret_is_in_the_management_cluster(outage):
     with WorkloadCapiCluster(self_managed=True) as world:

@@ -5,7 +5,7 @@ Leases, Events, evictions and the Group status, which many machines share, are n
 
 import pytest
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 MANAGER = "system:serviceaccount:homelab:manager"
 UNCOUNTED_RESOURCES = {"leases", "events", "groups"}
 
@@ -19,7 +19,6 @@ def counted_writes(cluster, since):
     ]
 
 
-@pytest.mark.slow
 def test_shutdown_takes_at_most_eighteen_writes_including_job_dry_run(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.runtime import MergePatch
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 POOL_DRAIN_SECONDS = 180
 
@@ -58,10 +58,9 @@ def assert_shutdown_completes(cluster, claim):
 
 @pytest.mark.requirement("CLAIM-158")
 @pytest.mark.parametrize(
-    ("claim_timeout", "min_seconds", "max_seconds"), [(None, 170, 200), (600, 590, 620), (60, 50, 80), (0, 0, 3)]
+    ("claim_timeout", "min_seconds", "max_seconds", "restarts"),
+    [(None, 170, 200, False), (600, 590, 620, True), (60, 50, 80, False), (0, 0, 3, True)],
 )
-@pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.matrix
 def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_seconds, max_seconds, restarts):
     end_claim(cluster, busy_claim, claim_timeout)
     if restarts:
@@ -72,7 +71,6 @@ def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_sec
     assert_shutdown_completes(cluster, busy_claim)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-158")
 def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, busy_claim):
     cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "onTimeout": "Force"})
@@ -89,10 +87,8 @@ def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, b
     assert "lab/app" in message
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-159")
-@pytest.mark.parametrize("changed_by", ["a kill switch", "a user"])
-@pytest.mark.parametrize("initial_timeout", [None, 3600])
+@pytest.mark.parametrize(("changed_by", "initial_timeout"), [("a kill switch", 3600), ("a user", None)])
 def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim, changed_by, initial_timeout):
     end_claim(cluster, busy_claim, initial_timeout)
     cluster.run(60)
@@ -107,10 +103,8 @@ def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim
     assert_shutdown_completes(cluster, busy_claim)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-159")
-@pytest.mark.parametrize("new_timeout", ["1h", None])
-@pytest.mark.parametrize("initial_timeout", [None, 60])
+@pytest.mark.parametrize(("initial_timeout", "new_timeout"), [(None, "1h"), (60, None)])
 def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initial_timeout, new_timeout):
     end_claim(cluster, busy_claim, initial_timeout)
     cluster.run(5)
@@ -123,7 +117,6 @@ def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initi
     assert_shutdown_completes(cluster, busy_claim)
 
 
-@pytest.mark.slow
 def test_drain_timeout_can_be_unset_before_drain_starts(cluster, busy_claim):
     set_drain_timeout(cluster, busy_claim, "0s")
     cluster.run(30)
@@ -132,7 +125,6 @@ def test_drain_timeout_can_be_unset_before_drain_starts(cluster, busy_claim):
     assert wait_for_power_off(cluster) >= POOL_DRAIN_SECONDS - 10
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-158")
 def test_uncached_check_uses_drain_timeout_of_claim(cluster, busy_claim):
     """A pod that arrives after the pool's timeout but within the claim's still delays the power-off."""

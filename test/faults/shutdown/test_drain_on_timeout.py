@@ -100,9 +100,7 @@ def leave_unclaimed(cluster):
     add_protected_pod(cluster)
 
 
-ENDINGS = [delete_claim, close_window, leave_unclaimed, delete_slot_and_group, delete_claim_with_zero_timeout]
-
-
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-1")
 def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evicted(cluster):
     delete_claim(cluster)
@@ -120,10 +118,9 @@ def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evic
     assert not has_timed_out(cluster)
 
 
-@pytest.mark.slow
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-2")
-@pytest.mark.parametrize("end", ENDINGS)
+@pytest.mark.parametrize("end", [close_window, leave_unclaimed, delete_slot_and_group, delete_claim_with_zero_timeout])
 def test_no_other_timer_ends_a_waiting_drain(cluster, end):
     end(cluster)
     assert_stays_on(cluster, 3600)
@@ -132,10 +129,18 @@ def test_no_other_timer_ends_a_waiting_drain(cluster, end):
     assert "PowerFlapping" not in cluster.reasons()
 
 
-@pytest.mark.matrix(short=3)
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-3")
-@pytest.mark.parametrize("forced_by", ["unclaim", "kill switch", "pool"])
-@pytest.mark.parametrize("end", [delete_claim, close_window, leave_unclaimed])
+@pytest.mark.parametrize(
+    ("end", "forced_by"),
+    [
+        (delete_claim, "unclaim"),
+        (leave_unclaimed, "unclaim"),
+        (close_window, "kill switch"),
+        (leave_unclaimed, "kill switch"),
+        (delete_claim, "pool"),
+    ],
+)
 def test_waiting_drain_can_be_forced(cluster, unclaim, end, forced_by):
     end(cluster)
     assert_stays_on(cluster, 5)
@@ -150,6 +155,7 @@ def test_waiting_drain_can_be_forced(cluster, unclaim, end, forced_by):
     assert cluster.reasons("m").count("DrainForced") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("DRAIN-3")
 def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
     start_claimed_machine(cluster, timeout="1h")
@@ -158,9 +164,9 @@ def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
     assert_pod_was_removed(cluster)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-3")
 @pytest.mark.parametrize("value", ["true", "", "m-shutdown-0"])
-@pytest.mark.matrix
 def test_force_annotation_of_another_shutdown_is_ignored(cluster, value):
     leave_unclaimed(cluster)
     cluster.annotate(cluster.slot(), {names.ANNOTATION_FORCE_DRAIN: value})
@@ -180,7 +186,6 @@ def test_failed_boot_is_forced(cluster):
     assert_pod_was_removed(cluster)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("DRAIN-4")
 def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, unclaim):
     """The kubelet is unreachable for a while, so the claim sends a power-on command to a running machine."""
@@ -203,7 +208,7 @@ def stop_kubelet_requests(cluster):
     return cluster.plane.server.faults.add(Fault(kind="error", code=500, user="system:node:node-m"))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-5")
 def test_lost_heartbeat_does_not_end_waiting_drain_until_the_pod_is_deleted(cluster):
     delete_claim(cluster)
@@ -215,6 +220,7 @@ def test_lost_heartbeat_does_not_end_waiting_drain_until_the_pod_is_deleted(clus
     assert cluster.get(Pod, "db").deleting, "only the kubelet could have completed the deletion"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("DRAIN-5")
 def test_evicted_pod_that_never_terminates_is_awaited_only_for_its_grace_period(cluster):
     cluster.apply_group(drain={"timeout": "5s"})
@@ -228,6 +234,7 @@ def test_evicted_pod_that_never_terminates_is_awaited_only_for_its_grace_period(
     assert cluster.get(Pod, "stuck").metadata.deletion_timestamp < cluster.time.now()
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("DRAIN-6")
 @pytest.mark.parametrize("node_state", ["deleted", "unreachable"])

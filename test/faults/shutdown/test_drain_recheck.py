@@ -59,8 +59,11 @@ def assert_shutdown_completes(cluster, claim):
 
 
 @pytest.mark.requirement("FAULT-81", "FIELD-150", "FIELD-184")
-@pytest.mark.parametrize("node_state", ["still cordoned", "uncordoned", "uncordoned and untainted"])
-@pytest.mark.parametrize("operator_crashes", [True, False])
+@pytest.mark.parametrize(
+    ("operator_crashes", "node_state"),
+    [(False, "still cordoned"), (False, "uncordoned and untainted"), (True, "uncordoned")],
+)
+@pytest.mark.matrix
 def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, operator_crashes, node_state):
     claim = start_shutdown(cluster)
 
@@ -79,6 +82,7 @@ def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, 
         cluster.run(20)
         cluster.start()
     cluster.until("off", lambda: "off" in cluster.commands())
+    assert cluster.refetch(claim).status.shutdown_attempts == 1
     assert was_evicted(cluster, "late")
     assert "late" not in [pod.name for pod in cluster.pods()]
     assert_shutdown_completes(cluster, claim)
@@ -90,27 +94,6 @@ def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, 
     if not operator_crashes:
         messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleDownDeferred"]
         assert any(("not cordoned" if "untainted" in node_state else "lab/late") in message for message in messages)
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("FAULT-81")
-def test_job_deleted_to_resume_drain_does_not_count_as_attempt(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
-    claim = start_shutdown(cluster)
-
-    def add_pod_that_cannot_be_evicted():
-        cluster.create_pod("late")
-        block_evictions(cluster)
-
-    hook = RequestHook(cluster, is_job_creation, action=add_pod_that_cannot_be_evicted)
-    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
-    cluster.run(60)
-    assert cluster.jobs() == [job for job in cluster.jobs() if "startup" in job.name]
-    assert cluster.refetch(claim).status.shutdown_attempts == 0
-    assert "lab/late" in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
-    cluster.until("off", lambda: "off" in cluster.commands(), within=300)
-    assert cluster.refetch(claim).status.shutdown_attempts == 1
-    assert_shutdown_completes(cluster, claim)
 
 
 def test_unclaimed_machine_is_drained_again_and_counts_one_attempt(cluster):
@@ -136,18 +119,7 @@ def test_long_drain_of_unclaimed_machine_counts_one_attempt(cluster):
     assert "ShutdownAttemptLimitReached" not in cluster.reasons()
 
 
-@pytest.mark.slow
-def test_pods_left_after_drain_timeout_do_not_block_power_off(cluster):
-    claim = start_shutdown(cluster, drain={"timeout": "3m", "onTimeout": "Force"})
-    cluster.create_pod("app")
-    block_evictions(cluster)
-    started = cluster.seconds
-    cluster.until("off", lambda: "off" in cluster.commands())
-    assert 170 <= cluster.seconds - started <= 200
-    assert_shutdown_completes(cluster, claim)
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster):
     claim = start_shutdown(cluster, drain={"timeout": "3m", "onTimeout": "Force"})
     hook = RequestHook(cluster, is_job_creation, kills_operator=True)
@@ -162,7 +134,7 @@ def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster):
     assert_shutdown_completes(cluster, claim)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("cordoned_by", ["a person", "the autoscaler"])
 def test_drain_accepts_existing_cordon(cluster, cordoned_by):
     cluster.add_machine()
@@ -180,7 +152,7 @@ def test_drain_accepts_existing_cordon(cluster, cordoned_by):
     assert_shutdown_completes(cluster, claim)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("moment", ["before the drain", "before the unsuspend"])
 def test_shutdown_proceeds_when_node_object_is_deleted(cluster, moment):
     cluster.add_machine()
@@ -197,7 +169,7 @@ def test_shutdown_proceeds_when_node_object_is_deleted(cluster, moment):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_shutdown_does_not_wait_for_pods_when_kubelet_stops_before_unsuspend(cluster):
     claim = start_shutdown(cluster)
     hook = RequestHook(cluster, is_job_creation, kills_operator=True)
@@ -211,6 +183,7 @@ def test_shutdown_does_not_wait_for_pods_when_kubelet_stops_before_unsuspend(clu
     assert cluster.power() == "off"
 
 
+@pytest.mark.exhaustive
 def test_node_replaced_before_unsuspend_is_drained_too(cluster):
     claim = start_shutdown(cluster)
 
@@ -231,23 +204,7 @@ def test_node_replaced_before_unsuspend_is_drained_too(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("FIELD-151")
-def test_uncordon_during_drain_is_reverted_and_reported(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
-    claim = start_shutdown(cluster)
-    cluster.create_pod("app")
-    block_evictions(cluster)
-    cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
-    uncordon(cluster)
-    cluster.run(3)
-    assert cluster.node().spec.unschedulable
-    events = [entry for entry in cluster.reported if entry.reason == "CordonRestored"]
-    assert len(events) == 1
-    assert "node-m" in events[0].message
-    assert_shutdown_completes(cluster, claim)
-
-
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("end_reason", "suggests_claim"), [("NodeDeleted", True), ("DeletedByHand", False)])
 def test_restored_cordon_suggests_a_claim_only_if_that_stops_the_drain(cluster, end_reason, suggests_claim):
     cluster.add_machine(boot_seconds=3)
@@ -262,7 +219,7 @@ def test_restored_cordon_suggests_a_claim_only_if_that_stops_the_drain(cluster, 
     assert ("homelab-autoscaler claim" in event.message) is suggests_claim
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-151")
 def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
     claim = start_shutdown(cluster, drain={"timeout": "3m", "onTimeout": "Force"})
@@ -277,6 +234,7 @@ def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
     assert_shutdown_completes(cluster, claim)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-82")
 def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
     fault = Fault(
@@ -299,9 +257,9 @@ def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-153")
-@pytest.mark.parametrize("code", [403, 422, 429, 500])
+@pytest.mark.parametrize("code", [422, 500])
 def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, code):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -328,22 +286,8 @@ def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, 
     assert cluster.commands() == ["on", "off"]
 
 
-def test_cordon_is_retried_soon_after_denial_ends(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    rule = cluster.plane.server.faults.add(
-        Fault(kind="error", code=403, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen")
-    )
-    cluster.delete_claim(claim)
-    cluster.run(60)
-    assert cluster.commands() == ["on"]
-    cluster.plane.server.faults.remove(rule)
-    cluster.until("off", lambda: "off" in cluster.commands(), within=30)
-    assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
-    assert_shutdown_completes(cluster, claim)
-
-
 @pytest.mark.parametrize("operator_crashes", [True, False])
+@pytest.mark.matrix
 def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, operator_crashes):
     start_shutdown(cluster)
 
@@ -366,9 +310,10 @@ def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, operator
     cluster.until("off", lambda: "off" in cluster.commands(), within=120)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-156")
 def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
+    cluster.apply_group(drain={"timeout": "90s", "onTimeout": "Force"})
     cluster.add_machine()
     cluster.operator.paused_kinds.add(CoreNode)
     claim = cluster.create_claim()

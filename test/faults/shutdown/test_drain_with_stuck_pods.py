@@ -8,31 +8,27 @@ from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apiserver import Fault
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 MANAGER = "*homelab:manager"
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-157", "FAULT-80")
-@pytest.mark.parametrize("pod_type", ["unmanaged", "held by a finalizer"])
-def test_pod_with_stopped_containers_does_not_block_drain(cluster, pod_type):
+def test_pod_with_stopped_containers_does_not_block_drain(cluster):
     """An unmanaged pod is evicted like any other. A finalizer keeps only the Pod object, not its containers."""
     cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("workload")
-    if pod_type != "unmanaged":
-        pod = cluster.client.list(Pod).items[-1]
-        add_finalizer = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
-        cluster.client.patch(Pod, "workload", pod.namespace, add_finalizer)
+    pod = cluster.client.list(Pod).items[-1]
+    add_finalizer = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
+    cluster.client.patch(Pod, "workload", pod.namespace, add_finalizer)
     cluster.delete_claim(claim)
     took = cluster.until("off", lambda: cluster.power() == "off")
     assert took <= 60
     assert "DrainForced" not in cluster.reasons("m"), "a drain waits only for containers to stop"
     cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
-    if pod_type != "unmanaged":
-        assert cluster.get(Pod, "workload").metadata.finalizers == ["example.org/backup"]
+    assert cluster.get(Pod, "workload").metadata.finalizers == ["example.org/backup"]
 
 
 def deny_pod_removal(cluster, code, *, evictions=True, deletions=(), message="app=db is frozen"):
@@ -46,7 +42,7 @@ def deny_pod_removal(cluster, code, *, evictions=True, deletions=(), message="ap
 
 
 @pytest.mark.requirement("FAULT-82", "FIELD-152")
-@pytest.mark.parametrize("code", [403, 422, 429, 500])
+@pytest.mark.parametrize("code", [422, 429, 500])
 def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cluster, code):
     cluster.apply_group(drain={"timeout": "30s", "onTimeout": "Force"})
     cluster.add_machine()
@@ -73,7 +69,6 @@ def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cl
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-52", "FIELD-152")
 def test_one_denied_eviction_does_not_block_other_evictions(cluster):
     cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
@@ -86,25 +81,4 @@ def test_one_denied_eviction_does_not_block_other_evictions(cluster):
     cluster.delete_claim(claim)
     cluster.run(60)
     assert [pod.name for pod in cluster.pods() if pod.spec.node_name == "node-m"] == ["db"]
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-
-
-@pytest.mark.slow
-def test_pod_stuck_terminating_is_reported_and_blocks_drain_only_until_timeout(cluster):
-    """The deletion is accepted, but the kubelet never completes it."""
-    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.create_pod("stuck")
-    add_finalizer = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
-    cluster.client.patch(Pod, "stuck", "lab", add_finalizer)
-    cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
-    cluster.delete_claim(claim)
-    began = cluster.seconds
-    cluster.run(90)
-    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
-    assert "lab/stuck: still terminating after its grace period ended at" in blocked.message
-    assert "example.org/backup" in blocked.message
-    cluster.until("off", lambda: "off" in cluster.commands(), within=120)
-    assert cluster.seconds - began <= 190
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")

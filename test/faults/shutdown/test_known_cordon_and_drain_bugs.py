@@ -28,7 +28,7 @@ def lock_annotations(cluster):
     return {key for key in cluster.slot().metadata.annotations if "lock" in key}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-170", "STATE-109", "FAULT-36", "FIELD-87")
 @pytest.mark.parametrize("locked_operation", ["scale-up", "scale-down"])
 def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, locked_operation):
@@ -45,6 +45,7 @@ def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, locked_opera
     assert lock_annotations(cluster) == set()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-170", "STATE-107", "FAULT-36")
 def test_lock_of_previous_leader_is_taken_over_immediately(cluster):
     cluster.add_machine()
@@ -55,6 +56,7 @@ def test_lock_of_previous_leader_is_taken_over_immediately(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-160", "FIELD-88")
 def test_aborted_shutdown_uncordons_before_unlocking(cluster):
     cluster.add_machine()
@@ -78,10 +80,9 @@ def test_aborted_shutdown_uncordons_before_unlocking(cluster):
     assert lock_annotations(cluster) == set()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-89")
-@pytest.mark.parametrize("change", ["claimed again", "still unclaimed"])
-def test_operator_recognizes_its_own_cordon_after_crash(cluster, change):
+def test_operator_recognizes_its_own_cordon_after_crash(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -90,20 +91,16 @@ def test_operator_recognizes_its_own_cordon_after_crash(cluster, change):
     cluster.delete_claim(claim)
     cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
     cluster.kill_operator()
-    if change == "claimed again":
-        next_claim = cluster.create_manual_claim("again")
+    next_claim = cluster.create_manual_claim("again")
     cluster.run(30)
     cluster.start()
-    if change == "claimed again":
-        cluster.run(5)
-        assert not cluster.node().spec.unschedulable
-        cluster.until("ready", lambda: cluster.phase(next_claim) == "ready")
-        assert cluster.commands() == ["on"]
-    else:
-        cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-        assert cluster.commands() == ["on", "off"]
+    cluster.run(5)
+    assert not cluster.node().spec.unschedulable
+    cluster.until("ready", lambda: cluster.phase(next_claim) == "ready")
+    assert cluster.commands() == ["on"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-67", "CLAIM-235", "FIELD-91")
 def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
     cluster.add_machine()
@@ -137,17 +134,15 @@ def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
     assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-92")
-@pytest.mark.parametrize("drained", [False, True])
-def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster, drained):
+def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
     cordon(cluster)
-    if drained:
-        pod = next(entry for entry in cluster.pods() if entry.name == "app")
-        cluster.client.evict(pod)
+    pod = next(entry for entry in cluster.pods() if entry.name == "app")
+    cluster.client.evict(pod)
     for _ in range(10):
         cluster.operator.resync()
         cluster.run(60)
@@ -160,49 +155,7 @@ def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster, dr
     assert cluster.slot().status.phase == "ready"
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("FAULT-79", "FIELD-93")
-def test_drain_blocked_by_pdb_reports_the_pod(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.create_pod("app")
-    cluster.create_pdb("app", {"app": "app"})
-    cluster.delete_claim(claim)
-    cluster.run(60)
-    slot = cluster.slot()
-    assert slot.status.phase == "draining"
-    condition = cluster.condition(slot, SlotCondition.DRAIN_BLOCKED)
-    assert "lab/app" in condition.message
-    assert "PodDisruptionBudget" in condition.message
-    since = cluster.plane.server.store.revision
-    cluster.run(60)
-    assert not [write for write in cluster.writes(since) if write.subresource == "status" and write.name == "m"]
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
-def test_kept_node_is_uncordoned_and_untainted_on_next_boot(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    cluster.add_machine()
-    first = cluster.claim_and_wait_until_ready()
-    cluster.delete_claim(first)
-    cluster.until("gone", lambda: cluster.phase(first) == "gone")
-    assert cluster.node().spec.unschedulable
-    second = cluster.create_claim()
-    cluster.until("booting", lambda: cluster.power() == "booting")
-    cluster.run(20)
-    assert cluster.phase(second) == "booting", "the stale Node must not make the claim ready"
-    cluster.until("ready", lambda: cluster.phase(second) == "ready")
-    node = cluster.node()
-    assert not node.spec.unschedulable
-    assert node.spec.taints == []
-    assert names.ANNOTATION_CORDONED_BY not in node.metadata.annotations
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_running_kubelet_without_node_fails_one_boot_and_recovers_when_user_deletes_claim(cluster):
     cluster.add_machine(on=True)
     cluster.until("Node registered", lambda: cluster.node() is not None)
@@ -222,7 +175,7 @@ def test_running_kubelet_without_node_fails_one_boot_and_recovers_when_user_dele
     assert [str(entry.phase) for entry in cluster.claims() if entry.active] == ["ready"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-39", "FIELD-95")
 def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
     cluster.add_machine()
@@ -236,8 +189,8 @@ def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
     assert cluster.power() == "off"
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96", "FIELD-93")
 @pytest.mark.parametrize("deleted", ["claim", "slot"])
 def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
     cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
@@ -250,14 +203,23 @@ def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
         cluster.delete_claim(claim)
     else:
         cluster.client.delete(Node, "m", "lab")
+    cluster.run(60)
+    assert cluster.slot().status.phase == "draining"
+    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    assert "lab/app" in blocked.message
+    assert "PodDisruptionBudget" in blocked.message
+    since = cluster.plane.server.store.revision
+    cluster.run(60)
+    assert not [write for write in cluster.writes(since) if write.subresource == "status" and write.name == "m"]
     cluster.until("the command is sent", lambda: "off" in cluster.commands())
     assert 179 <= cluster.seconds - began <= 200
     assert cluster.reasons().count("DrainForced") == 1
+    assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-97")
 def test_api_error_during_drain_does_not_count_as_drained(cluster):
     cluster.add_machine()

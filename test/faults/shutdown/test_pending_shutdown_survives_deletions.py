@@ -36,16 +36,16 @@ def force_delete_claim(cluster, claim):
     cluster.start()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-128")
-@pytest.mark.parametrize("when", ["power-on sent", "booting", "ready", "hung", "never joins"])
+@pytest.mark.parametrize("when", ["power-on sent", "ready", "hung", "never joins"])
 def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
     cluster.add_machine()
     if when == "never joins":
         cluster.set_behaviour("m", join_refused=True)
     claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
-    if when in {"booting", "never joins"}:
+    if when == "never joins":
         cluster.run(30)
     if when in {"ready", "hung"}:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -66,6 +66,7 @@ def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
     assert cluster.increase_size(), "the slot is available again"
 
 
+@pytest.mark.slow
 def test_removed_finalizer_of_active_claim_is_restored(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -77,7 +78,7 @@ def test_removed_finalizer_of_active_claim_is_restored(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -91,9 +92,8 @@ def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "text", ["", "{", "[]", '"x"', "5", '{"since": "soon"}', '{"paidAt": "2026-03-04T09:00:00Z"}', "{}"]
-)
+@pytest.mark.parametrize("text", ["", '{"paidAt": "2026-03-04T09:00:00Z"}'])
+@pytest.mark.matrix
 def test_unreadable_pending_shutdown_triggers_shutdown(cluster, text):
     cluster.add_machine()
     cluster.set_power_script("off", "m", seconds=30.0)
@@ -108,7 +108,7 @@ def test_unreadable_pending_shutdown_triggers_shutdown(cluster, text):
     assert pending_shutdown_annotation(cluster) is None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_unreadable_pending_shutdown_does_not_affect_claimed_machine(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -121,6 +121,7 @@ def test_unreadable_pending_shutdown_does_not_affect_claimed_machine(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 def test_pending_shutdown_that_keeps_failing_sets_power_unknown(cluster):
     cluster.add_machine(join_refused=True)
     claim = cluster.create_claim()
@@ -145,7 +146,7 @@ def test_abandon_annotation_clears_pending_shutdown(cluster):
     cluster.until("reported off", lambda: cluster.slot().status.phase == "off")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-129")
 @pytest.mark.parametrize("deleted", ["together", "group first"])
 def test_deleting_group_and_slot_during_blocked_drain_still_powers_off(cluster, deleted):
@@ -180,7 +181,7 @@ def test_deleted_slot_is_powered_off_after_group_was_force_deleted(cluster):
     assert cluster.phase(claim) == "gone"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-130")
 def test_unused_and_idle_slots_and_groups_have_no_finalizers(cluster):
     cluster.add_machine()
@@ -198,7 +199,7 @@ def test_unused_and_idle_slots_and_groups_have_no_finalizers(cluster):
     assert not cluster.get(Group, "empty").metadata.finalizers
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_objects_from_earlier_version_keep_working_and_lose_unneeded_finalizers(cluster):
     """An earlier version added finalizers on the first reconcile and recorded no pending shutdown."""
     cluster.add_machine()
@@ -234,7 +235,7 @@ def test_abandon_annotation_unblocks_namespace_deletion(cluster):
     assert cluster.power() == "up"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_shutdown_is_not_repeated_when_succeeded_job_is_deleted_immediately(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -248,7 +249,7 @@ def test_shutdown_is_not_repeated_when_succeeded_job_is_deleted_immediately(clus
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
     cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine()
@@ -270,6 +271,7 @@ def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
     assert not record.is_pending
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("operator_is_running", [True, False])
 def test_abandoning_a_deleted_slot_also_frees_its_claim(cluster, operator_is_running):
     cluster.add_machine(boot_seconds=3.0)

@@ -14,7 +14,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 
-pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.slow]
+pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.exhaustive]
 
 
 @dataclass
@@ -111,9 +111,11 @@ def run_shutdown_with_crash(at, *, before, uncordon):
 
 
 @pytest.mark.requirement("FIELD-150")
-@pytest.mark.parametrize("uncordon", [False, True], ids=["cordoned", "uncordoned"])
-@pytest.mark.parametrize("before", [True, False], ids=["before a write", "after a write"])
-@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("before", "uncordon"),
+    [(True, False), (False, True)],
+    ids=["before a write, cordoned", "after a write, uncordoned"],
+)
 def test_pod_that_arrives_during_failover_is_evicted_before_power_off(before, uncordon):
     at = 1
     while run_shutdown_with_crash(at, before=before, uncordon=uncordon):

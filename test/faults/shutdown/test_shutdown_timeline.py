@@ -113,6 +113,7 @@ def block_drain(cluster, *pods):
 
 
 class TestDrain:
+    @pytest.mark.exhaustive
     def test_blocked_drain_names_three_pods_and_ends_exactly_at_its_timeout(self, cluster):
         cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
         claim = start_machine(cluster)
@@ -130,6 +131,7 @@ class TestDrain:
         assert events(cluster, "DrainForced") == [(20, f"the drain of node node-m timed out: {named} and 1 more")]
         assert event_times(cluster, "ShutdownStarted") == [20]
 
+    @pytest.mark.exhaustive
     @pytest.mark.parametrize(("response", "retried_at"), [(RBAC_DENIAL, 15), (BUSY, 4)], ids=["forbidden", "busy"])
     @pytest.mark.parametrize(
         "failing_request", [("POST", f"{PODS}/app/eviction"), ("PATCH", NODE)], ids=["evict", "cordon"]
@@ -149,6 +151,7 @@ class TestDrain:
         run_to(cluster, retried_at + 3)
         assert cluster.get(Pod, "app") is None
 
+    @pytest.mark.slow
     def test_pods_stay_on_a_node_that_cannot_be_cordoned_until_the_timeout(self, cluster):
         cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
         claim = start_machine(cluster)
@@ -175,7 +178,7 @@ class TestDrain:
         ]
         assert event_times(cluster, "ShutdownStarted") == [20]
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_drain_that_may_not_list_pods_ends_exactly_at_its_timeout(self, cluster):
         cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
         claim = start_machine(cluster)
@@ -184,6 +187,7 @@ class TestDrain:
         run_to(cluster, 21)
         assert event_times(cluster, "DrainForced") == event_times(cluster, "ShutdownStarted") == [20]
 
+    @pytest.mark.exhaustive
     def test_pod_is_reported_ten_seconds_after_its_grace_period(self, cluster):
         cluster.apply_group(drain={"timeout": "45s", "onTimeout": "Force"})
         claim = start_machine(cluster)
@@ -203,6 +207,7 @@ class TestDrain:
             (45, f"the drain of node node-m timed out: lab/app: not evicted in time, {explanation}")
         ]
 
+    @pytest.mark.exhaustive
     def test_deleted_or_replaced_pod_is_not_reported_as_denied(self, cluster):
         cluster.apply_group(drain={"timeout": "3s", "onTimeout": "Force"})
         claim = start_machine(cluster)
@@ -220,6 +225,7 @@ class TestDrain:
             (3, "the drain of node node-m timed out: lab/a: not evicted in time; lab/b: not evicted in time")
         ]
 
+    @pytest.mark.exhaustive
     @pytest.mark.parametrize(("timeout", "power_off_at"), [("3s", 8), ("0s", 0)])
     def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, power_off_at):
         cluster.apply_group(drain={"timeout": timeout, "onTimeout": "Force"})
@@ -231,6 +237,8 @@ class TestDrain:
         assert event_times(cluster, "ShutdownStarted") == [power_off_at]
         assert len(events(cluster, "DrainForced")) == 1
 
+    @pytest.mark.slow
+    @pytest.mark.requirement("FIELD-151")
     def test_node_that_is_uncordoned_during_the_drain_is_cordoned_again(self, cluster):
         claim = start_machine(cluster)
         cluster.create_pod("app")
@@ -257,6 +265,7 @@ class TestDrain:
         run_to(cluster, 31)
         assert event_times(cluster, "ShutdownStarted") == [30]
 
+    @pytest.mark.exhaustive
     def test_shorter_timeout_on_the_claim_is_recorded_and_ends_a_running_drain(self, cluster):
         cluster.apply_group(drain={"onTimeout": "Force"})
         claim = start_machine(cluster)
@@ -285,6 +294,7 @@ class TestDrain:
         assert cluster.node().spec.unschedulable is False
         assert shutdown_record(cluster).get("drainSince") is None
 
+    @pytest.mark.exhaustive
     def test_new_claim_aborts_the_drain(self, cluster):
         cluster.assembly = replace(cluster.assembly, own_node="host")
         claim = start_machine(cluster)
@@ -297,6 +307,7 @@ class TestDrain:
         assert "open" not in shutdown_record(cluster)
         assert not cluster.node().spec.unschedulable
 
+    @pytest.mark.slow
     def test_control_plane_role_aborts_the_drain_and_is_reported_on_slot_and_claim(self, cluster):
         claim = start_machine(cluster)
         block_drain(cluster)
@@ -314,6 +325,7 @@ class TestDrain:
         assert lock(cluster) is None
         assert cluster.node().spec.unschedulable is False
 
+    @pytest.mark.slow
     def test_node_that_runs_the_manager_stays_on_until_the_slot_allows_the_shutdown(self, cluster):
         cluster.assembly = replace(cluster.assembly, own_node="node-m")
         claim = start_machine(cluster)
@@ -325,6 +337,7 @@ class TestDrain:
         run_to(cluster, 3)
         assert event_times(cluster, "ShutdownStarted") == [2]
 
+    @pytest.mark.slow
     def test_reclaim_shortens_pod_grace_period_and_tolerates_denied_delete(self, cluster):
         claim = start_machine(cluster)
         cluster.create_pod("app", **SLOW_TO_STOP)
@@ -340,6 +353,7 @@ class TestDrain:
 
 
 class TestVolumesAndNodeObject:
+    @pytest.mark.slow
     def test_power_off_and_node_deletion_have_separate_volume_timeouts(self, cluster):
         claim = start_machine(cluster, detach_wait=7.0, node_detach_wait=20.0)
         attach(cluster, "pvc-1")
@@ -386,15 +400,6 @@ class TestVolumesAndNodeObject:
         run_to(cluster, 12)
         assert event_times(cluster, "ShutdownStarted") == [8], "volumes are checked every five seconds"
 
-    def test_claim_with_a_drain_timeout_of_zero_does_not_wait_for_volumes(self, cluster):
-        cluster.apply_group(drain={"onTimeout": "Force"})
-        claim = start_machine(cluster)
-        attach(cluster, "pvc-1")
-        cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"drainTimeout": "0s"}}))
-        trigger_shutdown(cluster, claim)
-        run_to(cluster, 1)
-        assert event_times(cluster, "ShutdownStarted") == [0]
-
     def test_denied_node_deletion_is_retried_until_its_deadline(self, cluster):
         claim = start_machine(cluster, node_detach_wait=20.0)
         fail_requests(cluster, "DELETE", NODE)
@@ -406,7 +411,7 @@ class TestVolumesAndNodeObject:
         assert {second - start for second, message in found if "Retrying until" in message} == {0, 15}
         assert next(second for second, message in found if "kubectl delete node node-m" in message) == start + 20
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_node_with_a_finalizer_is_reported_once_and_does_not_hold_the_claim(self, cluster):
         claim = start_machine(cluster)
         cluster.apply_group(nodeObjects="Delete")
@@ -416,6 +421,7 @@ class TestVolumesAndNodeObject:
         ((_, message),) = events(cluster, "NodeBeingDeleted")
         assert "example.org/keep" in message
 
+    @pytest.mark.exhaustive
     def test_kept_node_is_suspended_only_while_its_machine_is_off(self, cluster):
         def suspended():
             found = cluster.node().condition("Suspended")
@@ -434,6 +440,7 @@ class TestVolumesAndNodeObject:
 
 
 class TestJob:
+    @pytest.mark.exhaustive
     @pytest.mark.parametrize("claimed", [True, False], ids=["claimed", "unclaimed"])
     def test_failed_jobs_pause_the_shutdown_after_the_last_attempt(self, cluster, claimed):
         claim = start_machine(cluster, claimed=claimed, max_attempts=2, power_off_wait=5.0, shutdown_pause=30.0)
@@ -460,6 +467,7 @@ class TestJob:
         assert attempts(cluster, claim) == 1
         assert shutdown_record(cluster)["drainSince"] == drain_started, "a retry does not restart the drain timeout"
 
+    @pytest.mark.slow
     def test_too_many_shutdowns_pause_the_next_one(self, cluster):
         claim = start_machine(cluster, flapping_limit=1, flapping_pause=20.0, power_off_wait=5.0)
         cluster.set_power_script("off", "m", commands_sent=0, code=0)
@@ -473,6 +481,7 @@ class TestJob:
         run_to(cluster, 21)
         assert event_times(cluster, "ShutdownStarted") == [0, 20]
 
+    @pytest.mark.exhaustive
     @pytest.mark.parametrize(("claimed", "late_pod"), [(True, False), (True, True), (False, True)])
     def test_suspended_job_counts_as_an_attempt_after_a_restart_only_if_it_runs(self, cluster, claimed, late_pod):
         claim = start_machine(cluster, claimed=claimed)
@@ -488,7 +497,7 @@ class TestJob:
         assert cluster.commands().count("off") == (0 if late_pod else 1)
         assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQ] == "1"
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_suspended_job_is_recorded_again_when_shutdown_record_was_cleared(self, cluster):
         claim = start_machine(cluster)
         cluster.set_power_script("off", "m", seconds=10)
@@ -505,6 +514,7 @@ class TestJob:
         assert len(found["releases"]) == 1
         assert attempts(cluster, claim) == 1
 
+    @pytest.mark.slow
     def test_job_is_replaced_when_slot_changes_before_unsuspend(self, cluster):
         claim = start_machine(cluster)
         change = MergePatch({"spec": {"shutdownPodSpec": {"image": "newer"}}})
@@ -529,6 +539,7 @@ class TestJob:
         assert lock(cluster) is None
         assert shutdown_jobs(cluster) == []
 
+    @pytest.mark.exhaustive
     def test_job_that_never_ends_is_deleted_one_poll_after_its_timeout(self, cluster):
         claim = start_machine(cluster, job_timeout=10.0, job_pod_wait=2.0, monitor_poll=4.0)
         cluster.set_power_script("off", "m", commands_sent=0, image_missing=True)
@@ -539,7 +550,9 @@ class TestJob:
         assert lock(cluster) is None
         assert shutdown_jobs(cluster) == []
         assert message == "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
+        assert "ImagePullBackOff" in condition_details(cluster, "JobFailed")[1]
 
+    @pytest.mark.slow
     def test_job_past_its_deadline_is_a_timeout_that_names_the_pod_problem(self, cluster):
         claim = start_machine(cluster, slot=TEN_SECOND_JOB, job_pod_wait=2.0)
         cluster.set_power_script("off", "m", image_missing=True)
@@ -564,7 +577,7 @@ class TestJob:
         assert events(cluster, "ShutdownJobTimeout") == [(25, message)]
         assert shutdown_jobs(cluster) == []
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_job_that_runs_past_its_deadline_is_reported_with_the_reason_from_kubernetes(self, cluster):
         claim = start_machine(cluster, slot=TEN_SECOND_JOB)
         cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
@@ -573,7 +586,7 @@ class TestJob:
         message = "Job m-shutdown-1: Job was active longer than specified deadline"
         assert events(cluster, "ShutdownJobTimeout") == [(11, message)]
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_job_whose_pod_does_not_stop_is_deleted_after_the_failure_grace_period(self, cluster):
         claim = start_machine(cluster, slot=TEN_SECOND_JOB, job_timeout=10.0, job_failure_target_grace=3.0)
         cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
@@ -597,7 +610,7 @@ class TestJob:
         assert lock(cluster) is None
         assert not cluster.node().spec.unschedulable
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_end_of_a_job_is_recorded_with_its_own_time_after_a_restart(self, cluster):
         claim = start_machine(cluster, claimed=False, power_off_wait=5.0)
         cluster.set_power_script("off", "m", commands_sent=0, seconds=5)
@@ -610,6 +623,7 @@ class TestJob:
         ended = f"2026-03-04T09:01:0{event_times(cluster, 'ShutdownStarted')[0] + 5}Z"
         assert shutdown_succeeded_at(cluster) == ended
 
+    @pytest.mark.exhaustive
     def test_job_that_ends_under_a_startup_lock_leaves_that_lock_alone(self, cluster):
         claim = start_machine(cluster, power_off_wait=1.0)
         cluster.set_power_script("off", "m", commands_sent=0, seconds=5)

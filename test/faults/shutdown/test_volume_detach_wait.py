@@ -60,6 +60,7 @@ def shut_down_with_volumes(cluster):
     return make
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-155", "FIELD-182")
 def test_power_off_waits_until_volume_is_detached(cluster, shut_down_with_volumes):
     claim = shut_down_with_volumes("pvc-1")
@@ -75,13 +76,12 @@ def test_power_off_waits_until_volume_is_detached(cluster, shut_down_with_volume
     assert cluster.node() is None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-83", "FIELD-155")
-@pytest.mark.parametrize("restarts", [False, True])
-def test_power_off_and_node_deletion_report_attached_volume_and_time_out(cluster, shut_down_with_volumes, restarts):
+def test_power_off_and_node_deletion_report_attached_volume_and_time_out(cluster, shut_down_with_volumes):
     claim = shut_down_with_volumes("pvc-1")
     began = cluster.seconds
-    while restarts and cluster.seconds - began < 50:
+    while cluster.seconds - began < 50:
         cluster.run(10)
         cluster.restart()
     wait_for_power_off(cluster)
@@ -100,6 +100,7 @@ def test_power_off_and_node_deletion_report_attached_volume_and_time_out(cluster
     assert cluster.commands() == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 def test_node_is_deleted_as_soon_as_volume_is_force_detached(cluster, shut_down_with_volumes):
     claim = shut_down_with_volumes("pvc-1")
     wait_for_power_off(cluster)
@@ -110,6 +111,7 @@ def test_node_is_deleted_as_soon_as_volume_is_force_detached(cluster, shut_down_
     assert cluster.node() is None
 
 
+@pytest.mark.slow
 def test_volumes_of_remaining_pods_and_other_nodes_do_not_delay_power_off(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -132,7 +134,9 @@ def test_node_deletion_waits_for_volumes_of_unclaimed_machine(cluster):
     assert "Deleting the Node object anyway" in volume_events(cluster)[-1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("code", [403, 404])
+@pytest.mark.matrix
 def test_unreadable_volume_attachments_do_not_delay_shutdown(cluster, shut_down_with_volumes, code):
     cluster.plane.server.faults.add(
         Fault(kind="error", code=code, resource="storage.k8s.io/volumeattachments", user="*homelab:manager")
@@ -142,6 +146,7 @@ def test_unreadable_volume_attachments_do_not_delay_shutdown(cluster, shut_down_
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
 
 
+@pytest.mark.exhaustive
 def test_forced_drain_waits_one_minute_for_volumes_and_is_reported_once(cluster):
     cluster.apply_group(drain={"timeout": "30s", "onTimeout": "Force"})
     cluster.add_machine()
@@ -156,7 +161,7 @@ def test_forced_drain_waits_one_minute_for_volumes_and_is_reported_once(cluster)
     assert cluster.reasons().count("DrainForced") == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_volume_wait_ends_when_node_is_deleted(cluster, shut_down_with_volumes):
     claim = shut_down_with_volumes("pvc-1")
     cluster.run(20)
@@ -165,7 +170,7 @@ def test_volume_wait_ends_when_node_is_deleted(cluster, shut_down_with_volumes):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_volume_attachments_are_read_only_during_shutdown(cluster):
     cluster.add_machine()
     requests = []

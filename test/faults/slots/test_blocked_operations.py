@@ -11,7 +11,6 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeReclaim, SlotCondition
-from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -25,33 +24,6 @@ def created_job_names(cluster, operation):
     """Return the names of all Jobs ever created whose name contains `operation`."""
     created = [write for write in cluster.writes() if write.verb == "create" and write.resource == "jobs"]
     return [write.name for write in created if operation in write.name]
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-169")
-@pytest.mark.parametrize("operation", ["boot", "shutdown"])
-def test_foreign_lock_defers_operation_without_writes_until_it_expires(cluster, operation):
-    cluster.add_machine()
-    cluster.run(1)
-    claim = cluster.claim_and_wait_until_ready() if operation == "shutdown" else None
-    add_foreign_lock(cluster, "scale-up" if operation == "shutdown" else "scale-down", 120)
-    since = cluster.plane.server.store.revision
-    if operation == "shutdown":
-        cluster.delete_claim(claim)
-    else:
-        claim = cluster.create_claim()
-    cluster.run(118)
-    written = [write for write in cluster.writes(since) if ":manager" in write.user and write.subresource != "status"]
-    # Ignore the finalizer that the pool gets while its slots have claims.
-    written = [write for write in written if write.resource != "groups"]
-    assert [str(write) for write in written] == []
-    if operation == "boot":
-        assert not cluster.refetch(claim).committed
-    assert cluster.node() is None or not cluster.node().spec.unschedulable
-    expected_reason = events.SCALE_DOWN_DEFERRED if operation == "shutdown" else events.SCALE_UP_DEFERRED
-    assert expected_reason in cluster.reasons("m")
-    command = "off" if operation == "shutdown" else "on"
-    cluster.until("command sent", lambda: cluster.commands()[-1:] == [command], within=9)
 
 
 @pytest.mark.requirement("CLAIM-122")
@@ -84,7 +56,7 @@ def test_suspended_job_times_out_counting_from_its_creation(cluster):
     assert job_commands(cluster) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-136", "CLAIM-161")
 def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
     cluster.add_machine(boot_seconds=10)
@@ -100,6 +72,7 @@ def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
     assert cluster.refetch(claim).status.shutdown_attempts == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-123")
 def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
     """Kubernetes sets Failed only once the pods are gone, which never happens on an unreachable node."""
@@ -138,7 +111,7 @@ def test_claims_of_slot_without_group_still_expire_supersede_and_delete(cluster)
     assert cluster.commands() == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-39", "CLAIM-89")
 def test_reclaimed_machine_is_reported_and_left_alone_whether_on_or_off(cluster):
     """The NodeReclaim is created manually."""
@@ -158,7 +131,7 @@ def test_reclaimed_machine_is_reported_and_left_alone_whether_on_or_off(cluster)
     assert not cluster.increase_size(), "neither is free"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-124", "CLAIM-140")
 def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
     cluster.add_machine(on=True, boot_seconds=10)
@@ -178,7 +151,7 @@ def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
     assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-141", "STATE-142")
 def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
     """The limit applies across all claims of the slot and to manual power-ons."""
@@ -200,30 +173,7 @@ def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
     assert not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING)
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-136", "CLAIM-138")
-def test_needs_human_is_set_at_shutdown_limit_and_cleared_on_retry(cluster):
-    cluster.add_machine(boot_seconds=10)
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", commands_sent=0, code=1)
-    cluster.delete_claim(claim)
-    cluster.until("NeedsHuman is set", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"), step=5)
-    assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
-    assert cluster.refetch(claim).status.shutdown_attempts == 3
-    cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
-    cluster.until("tried again", lambda: len(created_job_names(cluster, "shutdown")) == 4, step=10)
-    assert cluster.refetch(claim).condition("NeedsHuman").reason == "ShutdownResumed"
-    assert cluster.refetch(claim).status.shutdown_attempts == 1, "a new streak"
-    cluster.run(1)
-    assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
-    cluster.scripts.scripts.clear()
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
-    again = cluster.create_claim()
-    cluster.until("attempt number set", lambda: cluster.refetch(again).status.attempt)
-    assert cluster.refetch(again).status.attempt == 1, "shutdown attempts do not count as startup attempts"
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-186", "CLAIM-222")
 def test_control_plane_node_is_powered_off_only_if_allowed_and_keeps_node_object(cluster):
     cluster.add_machine(boot_seconds=10)

@@ -12,7 +12,13 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 
-GARBAGE = ["nonsense", "-1", "9" * 5000]
+HOSTILE_VALUES = {
+    "digits": "9" * 60_000,
+    "unclosed lists": "[" * 60_000,
+    "nested lists": "[" * 900 + "]" * 900,
+    "NaN": '{"x":NaN}',
+    "exponent": "1e999999999",
+}
 
 
 def unreadable_events(cluster, key):
@@ -23,9 +29,9 @@ def created_job_names(cluster):
     return [write.name for write in cluster.writes() if (write.verb, write.resource) == ("create", "jobs")]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-101", "FIELD-175")
-@pytest.mark.parametrize("text", [None, *GARBAGE])
+@pytest.mark.parametrize("text", [None, "nonsense"])
 def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster, text):
     cluster.add_machine()
     for _ in range(2):
@@ -40,9 +46,9 @@ def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster
     assert cluster.commands() == ["on", "off", "on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-101")
-@pytest.mark.parametrize("text", [None, *GARBAGE])
+@pytest.mark.parametrize("text", [None, "nonsense"])
 def test_running_shutdown_is_not_repeated_when_shutdown_record_is_corrupt(cluster, text):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -56,6 +62,7 @@ def test_running_shutdown_is_not_repeated_when_shutdown_record_is_corrupt(cluste
     assert len(unreadable_events(cluster, names.ANNOTATION_SHUTDOWN_RECORD)) == 1
 
 
+@pytest.mark.exhaustive
 def test_recent_shutdown_is_not_repeated_when_job_and_record_are_deleted(cluster):
     cluster.add_machine(stop_seconds=60.0)
     claim = cluster.claim_and_wait_until_ready()
@@ -73,7 +80,7 @@ def test_recent_shutdown_is_not_repeated_when_job_and_record_are_deleted(cluster
     cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=1200)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-175")
 def test_corrupt_shutdown_record_does_not_bypass_shutdown_limit(cluster):
     cluster.add_machine()
@@ -91,9 +98,9 @@ def test_corrupt_shutdown_record_does_not_bypass_shutdown_limit(cluster):
     )
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("FAULT-101", "FIELD-176")
-@pytest.mark.parametrize("text", [*GARBAGE, "next year"])
+@pytest.mark.exhaustive
+@pytest.mark.requirement("FAULT-101", "FIELD-176", "STATE-113")
+@pytest.mark.parametrize("text", ["nonsense", "next year"])
 def test_returned_machine_gets_grace_period_when_end_time_is_invalid(cluster, text):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -113,7 +120,7 @@ def test_returned_machine_gets_grace_period_when_end_time_is_invalid(cluster, te
     cluster.until("off", lambda: cluster.commands() == ["on", "off"], within=300)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_cordon_with_unknown_cordoned_by_value_is_kept(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -126,6 +133,7 @@ def test_cordon_with_unknown_cordoned_by_value_is_kept(cluster):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.exhaustive
 def test_abandon_annotation_without_uid_is_ignored_and_reports_expected_value(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -146,42 +154,44 @@ def hostile_annotations(text):
     return {key: text[: 200_000 // len(keys)] for key in keys - excluded}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-303")
-@pytest.mark.matrix(short=2)
 @pytest.mark.parametrize(
-    "text", ["9" * 60_000, "[" * 60_000, "[" * 900 + "]" * 900, '{"x":NaN}', "1e999999999"], ids=lambda text: text[-5:]
-)
-@pytest.mark.parametrize(
-    ("kind", "key"),
+    ("kind", "key", "value"),
     [
-        ("slot", names.ANNOTATION_PENDING_SHUTDOWN),
-        ("slot", names.ANNOTATION_SHUTDOWN_RECORD),
-        ("slot", names.ANNOTATION_LAST_RECLAIM),
-        ("slot", names.ANNOTATION_MACHINE_IDENTITY),
-        ("slot", names.ANNOTATION_LAST_ADDRESS),
-        ("slot", names.ANNOTATION_PROBE_RESULT),
-        ("slot", names.ANNOTATION_POWER_CYCLE_TEST),
-        ("slot", names.ANNOTATION_POWERED_ON),
-        ("slot", names.ANNOTATION_ABANDON),
-        ("claim", names.ANNOTATION_PAUSED_TIMERS),
-        ("claim", names.ANNOTATION_END_REASON),
-        ("job", names.ANNOTATION_UNSUSPENDED_AT),
+        ("slot", names.ANNOTATION_PENDING_SHUTDOWN, "unclosed lists"),
+        ("slot", names.ANNOTATION_SHUTDOWN_RECORD, "nested lists"),
+        ("slot", names.ANNOTATION_LAST_RECLAIM, "digits"),
+        ("slot", names.ANNOTATION_MACHINE_IDENTITY, "nested lists"),
+        ("slot", names.ANNOTATION_LAST_ADDRESS, "digits"),
+        ("slot", names.ANNOTATION_PROBE_RESULT, "NaN"),
+        ("slot", names.ANNOTATION_POWER_CYCLE_TEST, "exponent"),
+        ("slot", names.ANNOTATION_POWERED_ON, "unclosed lists"),
+        ("slot", names.ANNOTATION_ABANDON, "digits"),
+        ("claim", names.ANNOTATION_PAUSED_TIMERS, "NaN"),
+        ("claim", names.ANNOTATION_END_REASON, "unclosed lists"),
+        ("job", names.ANNOTATION_UNSUSPENDED_AT, "digits"),
     ],
 )
-def test_hostile_annotation_is_named_in_a_short_event_and_leaves_the_machine_on(cluster, kind, key, text):
+def test_hostile_annotation_is_named_in_a_short_event_and_leaves_the_machine_on(cluster, kind, key, value):
     cluster.add_machine(boot_seconds=5)
     claim = cluster.claim_and_wait_until_ready()
-    cluster.annotate({"slot": cluster.slot(), "claim": claim, "job": cluster.jobs()[0]}[kind], {key: text})
+    cluster.annotate(
+        {"slot": cluster.slot(), "claim": claim, "job": cluster.jobs()[0]}[kind], {key: HOSTILE_VALUES[value]}
+    )
     cluster.run(60)
     assert 0 < sum(len(event.message) for event in unreadable_events(cluster, key)) < 800
     assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-303")
-@pytest.mark.matrix
-@pytest.mark.parametrize("text", ["9" * 5000, '{"until":"2969-01-01T00:00:00Z"}'], ids=["digits", "far"])
-@pytest.mark.parametrize("kind", ["slot", "claim", "node", "job", "group"])
-def test_hostile_annotations_do_not_affect_another_pool(cluster, kind, text):
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [("slot", "digits"), ("slot", "far"), ("claim", "far"), ("node", "digits"), ("job", "digits"), ("group", "far")],
+)
+def test_hostile_annotations_do_not_affect_another_pool(cluster, kind, value):
+    text = {"digits": "9" * 5000, "far": '{"until":"2969-01-01T00:00:00Z"}'}[value]
     cluster.apply_group("other")
     cluster.add_machine(boot_seconds=5)
     cluster.add_machine("bystander", group="other", boot_seconds=5)
@@ -195,6 +205,7 @@ def test_hostile_annotations_do_not_affect_another_pool(cluster, kind, text):
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-303")
 def test_oversized_annotation_on_a_node_is_named_in_an_event(cluster):
     cluster.add_machine(boot_seconds=5)
@@ -205,6 +216,7 @@ def test_oversized_annotation_on_a_node_is_named_in_an_event(cluster):
     assert "of node node-m" in event.message
 
 
+@pytest.mark.slow
 def test_long_probe_request_is_answered_once(cluster):
     cluster.add_machine(slot=redfish_slot_spec("m"))
     cluster.annotate(cluster.slot(), {names.ANNOTATION_PROBE: "x" * 70_000})

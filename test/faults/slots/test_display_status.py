@@ -13,7 +13,7 @@ from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 CONTROL_PLANE_LABEL = {"node-role.kubernetes.io/control-plane": ""}
 SCALE_UP = ["Off", "Pending", "Booting", "Ready"]
 SHUTDOWN = ["Draining", "PoweringOff", "Off"]
@@ -93,13 +93,13 @@ def test_failed_boot_is_powered_off_without_a_drain(cluster):
 
 
 def test_freeze_during_a_drain_shows_kept_on(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
+    cluster.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
     claim = boot(cluster)
     cluster.create_pod("stays")
     cluster.create_pdb("never", {"app": "stays"})
     cluster.delete_claim(claim)
     cluster.run(30)
-    freeze(cluster, 600)
+    freeze(cluster, 60)
     wait_until_off(cluster)
     assert statuses(cluster) == [*SCALE_UP, "Draining", "KeptOn", *SHUTDOWN]
 

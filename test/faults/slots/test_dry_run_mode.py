@@ -67,7 +67,7 @@ def forbidden_writes(cluster):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-14", "FREEZE-15")
 def test_claim_stays_pending_in_dry_run_and_boots_afterwards(cluster):
     cluster.add_machine()
@@ -96,6 +96,7 @@ def test_claim_stays_pending_in_dry_run_and_boots_afterwards(cluster):
         (True, "would adopt the running machine m"),
     ],
 )
+@pytest.mark.matrix
 def test_dry_run_leaves_running_machines_unchanged(cluster, adopts, text):
     cluster.apply_group(adoptRunningMachines=adopts)
     cluster.add_machine(on=True)
@@ -111,6 +112,7 @@ def test_dry_run_leaves_running_machines_unchanged(cluster, adopts, text):
         assert obj.metadata.finalizers == [], "no finalizer may block an uninstall"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-17")
 def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
     restart_in_normal_mode(cluster)
@@ -129,7 +131,7 @@ def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=600)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-17")
 @pytest.mark.parametrize("seconds", [0.5, 20, 70])
 def test_dry_run_neither_fails_nor_continues_boot_in_progress(cluster, seconds):
@@ -139,7 +141,7 @@ def test_dry_run_neither_fails_nor_continues_boot_in_progress(cluster, seconds):
     cluster.run(seconds)
     restart_in_dry_run(cluster)
     before = cluster.phase(claim)
-    cluster.run(2000)
+    cluster.run(1200)  # Longer than the deadline and the limit for a stuck boot.
     assert cluster.phase(claim) == before
     assert forbidden_writes(cluster) == []
     restart_in_normal_mode(cluster)
@@ -186,6 +188,7 @@ def test_freeze_does_not_change_dry_run_message(cluster):
     assert dry_run_message(cluster, cluster.refetch(claim)).startswith("would power on machine m")
 
 
+@pytest.mark.slow
 def test_dry_run_predicts_adoption_of_running_workstation(cluster):
     cluster.apply_group(adoptRunningMachines=True)
     cluster.add_machine(on=True, slot={"killIfCommands": ["game"]}, boot_seconds=2, stop_seconds=1)
@@ -196,6 +199,7 @@ def test_dry_run_predicts_adoption_of_running_workstation(cluster):
     assert [claim.spec.request.call for claim in cluster.claims()] == [Call.ADOPT]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-10")
 def test_drain_gets_its_full_timeout_after_dry_run(cluster):
     restart_in_normal_mode(cluster)
@@ -370,8 +374,8 @@ def node_has_lost_its_labels(cluster):
     return "would restore the labels", lambda: "gpu" in cluster.node().metadata.labels
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-9", "PAUSE-5")
-@pytest.mark.matrix(short=3)
 @pytest.mark.parametrize(
     "prepare",
     [
@@ -438,7 +442,6 @@ def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_stayed_ready(clust
     assert "leave machine m on" in dry_run_message(cluster, cluster.slot())
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("PAUSE-9")
 def test_dry_run_predicts_no_shutdown_of_lost_machine(cluster):
     restart_in_normal_mode(cluster)

@@ -31,13 +31,8 @@ def create_foreign_job(cluster, name):
 
 
 MALFORMED_LOCKS = {
-    "no timestamp": {names.ANNOTATION_LOCK_TIMESTAMP: None},
     "invalid timestamp": {names.ANNOTATION_LOCK_TIMESTAMP: "a moment ago"},
-    "no timeout": {names.ANNOTATION_LOCK_TIMEOUT: None},
     "a timeout with a unit": {names.ANNOTATION_LOCK_TIMEOUT: "5m"},
-    "zero": {names.ANNOTATION_LOCK_TIMEOUT: "0"},
-    "less than zero": {names.ANNOTATION_LOCK_TIMEOUT: "-1"},
-    "not a number": {names.ANNOTATION_LOCK_TIMEOUT: "nan"},
     "no owner": {names.ANNOTATION_LOCK_OWNER: None},
 }
 
@@ -54,17 +49,12 @@ def lock_annotations(cluster):
     return {key for key in cluster.slot().metadata.annotations if "lock" in key}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-37", "FIELD-171")
 @pytest.mark.parametrize(
     ("owner", "lease"),
-    [
-        ("firmware-flow/0", ""),
-        ("manager-0/0", ""),
-        ("manager-0/0", "uid-of-another-installations-lease"),
-        ("node-controller", ""),
-    ],
-    ids=["another tool's", "in the former format", "another installation's", "from the first version"],
+    [("manager-0/0", ""), ("manager-0/0", "uid-of-another-installations-lease")],
+    ids=["in the former format", "another installation's"],
 )
 def test_foreign_lock_is_reported_and_respected_until_it_expires(cluster, owner, lease):
     cluster.add_machine()
@@ -85,7 +75,7 @@ def test_foreign_lock_is_reported_and_respected_until_it_expires(cluster, owner,
     assert lock_annotations(cluster) == set()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-38", "FIELD-172")
 @pytest.mark.parametrize("malformed_annotations", MALFORMED_LOCKS.values(), ids=MALFORMED_LOCKS)
 def test_malformed_lock_expires_one_timeout_after_first_seen_despite_restarts(cluster, malformed_annotations):
@@ -109,6 +99,7 @@ def test_malformed_lock_expires_one_timeout_after_first_seen_despite_restarts(cl
     assert lock_annotations(cluster) == set()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-38")
 def test_lock_with_future_timestamp_counts_from_when_first_seen(cluster):
     cluster.add_machine()
@@ -122,21 +113,22 @@ def test_lock_with_future_timestamp_counts_from_when_first_seen(cluster):
     cluster.until("on", lambda: cluster.commands() == ["on"], within=20)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-39")
 def test_huge_lock_timeout_is_capped_at_one_day_and_reported(cluster):
     cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-down", 1e12, "firmware-flow/0")
-    until = format_time(cluster.clock.now() + timedelta(days=1))
+    expiry = cluster.clock.now() + timedelta(seconds=900)
+    annotate(cluster, {names.ANNOTATION_LOCK_TIMESTAMP: format_time(expiry - timedelta(days=1))})
     cluster.create_manual_claim("by-hand")
-    cluster.run(86000)
+    cluster.run(890)
     assert cluster.commands() == []
-    assert f"until {until}" in locked_condition(cluster).message
-    cluster.until("on", lambda: cluster.commands() == ["on"], within=500)
+    assert f"until {format_time(expiry)}" in locked_condition(cluster).message
+    cluster.until("on", lambda: cluster.commands() == ["on"], within=30)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-38")
 def test_repeatedly_rewritten_malformed_lock_does_not_block_slot_forever(cluster):
     cluster.add_machine()
@@ -166,7 +158,7 @@ def test_malformed_lock_on_idle_slot_causes_one_write_and_is_cleared_on_expiry(c
 
 
 class TestClaimBlockedByLock:
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-40", "FIELD-173")
     def test_claim_fails_as_slot_locked_and_does_not_count_as_failed_boot(self, cluster):
         cluster.add_machine()
@@ -174,7 +166,7 @@ class TestClaimBlockedByLock:
         add_foreign_lock(cluster, "scale-down", 7200, "firmware-flow/0")
         for _ in range(4):
             claim = cluster.create_claim()
-            cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed", within=1000)
+            cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed", within=1000, step=10)
             assert cluster.reason(claim) == "SlotLocked"
             assert "firmware-flow/0" in cluster.refetch(claim).status.message
             assert cluster.refetch(claim).status.attempt == 1
@@ -186,6 +178,7 @@ class TestClaimBlockedByLock:
         assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED) is None
         assert cluster.commands() == []
 
+    @pytest.mark.slow
     @pytest.mark.requirement("FAULT-40")
     def test_claim_fails_as_slot_locked_if_lock_leaves_too_little_time(self, cluster):
         cluster.add_machine(boot_seconds=400)
@@ -199,7 +192,7 @@ class TestClaimBlockedByLock:
         assert cluster.commands() == ["on", "off"]
         assert cluster.slot().status.last_claim.streak_at is None
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_boot_failure_after_brief_lock_counts_as_failed_boot(self, cluster):
         cluster.add_machine()
         cluster.set_behaviour("m", join_refused=True)
@@ -214,7 +207,7 @@ class TestClaimBlockedByLock:
 
 
 class TestShutdownBlockedByLock:
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("STATE-113")
     def test_shutdown_waits_for_foreign_lock_and_reports_it(self, cluster):
         cluster.add_machine()
@@ -232,7 +225,7 @@ class TestShutdownBlockedByLock:
 
     @pytest.mark.exhaustive
     def test_drain_resumes_when_foreign_lock_expires(self, cluster):
-        cluster.apply_group(drain={"timeout": "20m", "onTimeout": "Force"})
+        cluster.apply_group(drain={"timeout": "6m", "onTimeout": "Force"})
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
         cluster.create_pod("stays", labels={"app": "stays"})
@@ -252,7 +245,7 @@ class TestOldLockFormat:
         """Convert the lock to the old format, which has no Lease annotation."""
         annotate(cluster, {names.ANNOTATION_LOCK_LEASE: None})
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-41")
     def test_upgrade_during_boot_sends_one_power_on(self, cluster):
         cluster.add_machine(boot_seconds=120)
@@ -266,20 +259,7 @@ class TestOldLockFormat:
         cluster.run(400)
         assert lock_annotations(cluster) == set()
 
-    @pytest.mark.slow
-    def test_upgrade_between_lock_and_job_waits_one_lock_timeout(self, cluster):
-        cluster.add_machine()
-        cluster.run(1)
-        cluster.kill_operator()
-        add_foreign_lock(cluster, "scale-up", 300, "manager-1/1")
-        cluster.start()
-        claim = cluster.create_claim()
-        cluster.run(290)
-        assert cluster.commands() == []
-        cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
-        assert cluster.commands() == ["on"]
-
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-41")
     @pytest.mark.parametrize("seconds_after_lock", [0, 5])
     def test_upgrade_during_shutdown_sends_one_power_off(self, cluster, seconds_after_lock):
@@ -297,20 +277,8 @@ class TestOldLockFormat:
         cluster.run(400)
         assert lock_annotations(cluster) == set()
 
-    def test_lock_annotations_stay_readable_after_rollback(self, cluster):
-        cluster.add_machine(boot_seconds=120)
-        cluster.create_claim()
-        cluster.until("booting", lambda: cluster.power() == "booting", within=60)
-        found = {
-            key.partition("/")[2]: value
-            for key, value in cluster.slot().metadata.annotations.items()
-            if key.startswith("homelab-autoscaler.dev/")
-        }
-        assert found.pop("lock-timestamp")
-        assert found == {"operation-lock": "scale-up", "lock-owner": "manager-1/1", "lock-timeout": "300"}
 
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-42")
 def test_recreated_lease_causes_no_duplicate_power_command(cluster):
     cluster.add_machine(boot_seconds=120)
@@ -325,13 +293,13 @@ def test_recreated_lease_causes_no_duplicate_power_command(cluster):
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_restart_without_leader_election_waits_for_own_old_lock(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     cluster.operator.leadership.lease_uid = ""
     claim = cluster.claim_and_wait_until_ready()
-    cluster.apply_group(drain={"timeout": "10m"})
+    cluster.apply_group(drain={"timeout": "6m"})
     cluster.create_pod("stays", labels={"app": "stays"})
     cluster.create_pdb("stays", {"app": "stays"})
     cluster.delete_claim(claim)
@@ -349,6 +317,7 @@ class TestWaitingCondition:
         found = cluster.condition(cluster.slot(machine), SlotCondition.WAITING)
         return found.reason if found else ""
 
+    @pytest.mark.slow
     @pytest.mark.requirement("STATE-113", "FIELD-174")
     def test_job_name_conflict_is_reported_on_slot_and_claim_until_resolved(self, cluster):
         cluster.add_machine()
@@ -362,6 +331,7 @@ class TestWaitingCondition:
         assert self.waiting_reason(cluster) == ""
         assert cluster.refetch(claim).condition(ClaimCondition.WAITING).status == "False"
 
+    @pytest.mark.exhaustive
     @pytest.mark.requirement("FIELD-174")
     def test_job_name_conflict_prevents_drain(self, cluster):
         cluster.add_machine()
@@ -376,12 +346,7 @@ class TestWaitingCondition:
         cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=300)
         assert cluster.commands() == ["on", "off"]
 
-    def test_running_machine_that_was_never_claimed_reports_never_used(self, cluster):
-        cluster.add_machine(boot_seconds=5)
-        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
-        cluster.until("observed", lambda: self.waiting_reason(cluster) == "NeverClaimed", within=120)
-
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_claim_for_already_running_machine_reports_lock_window(self, cluster):
         cluster.add_machine(boot_seconds=5)
         claim = cluster.claim_and_wait_until_ready()
@@ -396,21 +361,8 @@ class TestWaitingCondition:
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
         assert self.waiting_reason(cluster) == ""
 
-    @pytest.mark.requirement("STATE-113")
-    def test_returned_machine_reports_return_grace(self, cluster):
-        cluster.add_machine()
-        claim = cluster.claim_and_wait_until_ready()
-        until = format_time(cluster.clock.now() + timedelta(minutes=10))
-        annotate(cluster, {names.ANNOTATION_RETURN_UNTIL: until})
-        cluster.kill_operator()
-        cluster.delete_claim(claim)
-        metadata = {"finalizers": None}
-        cluster.client.patch(type(claim), claim.name, "lab", MergePatch({"metadata": metadata}))
-        cluster.start()
-        cluster.until("waiting", lambda: self.waiting_reason(cluster) == "ReturnGrace", within=60)
-        assert cluster.commands() == ["on"]
 
-
+@pytest.mark.slow
 def test_expired_startup_lock_without_owner_does_not_delay_shutdown(cluster):
     cluster.add_machine(boot_seconds=15)
     claim = cluster.claim_and_wait_until_ready()

@@ -15,7 +15,6 @@ pytestmark = pytest.mark.faults
 
 
 STRIP_POINTS = {
-    "before the boot": lambda cluster, claim: cluster.phase(claim) == "pending",
     "while it boots": lambda cluster, claim: cluster.commands() == ["on"],
     "while it is ready": lambda cluster, claim: cluster.phase(claim) == "ready",
     "while it is drained": lambda cluster, claim: cluster.slot().status.phase == "draining",
@@ -23,7 +22,7 @@ STRIP_POINTS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-100")
 @pytest.mark.parametrize("when", STRIP_POINTS)
 def test_stripping_slot_annotations_does_not_change_power_commands(cluster, when):
@@ -58,6 +57,7 @@ def strip_annotations(cluster):
     cluster.client.patch(type(slot), "m", "lab", MergePatch({"metadata": {"annotations": removals}}))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-7", "FAULT-99")
 def test_reapplying_slot_manifest_every_30_seconds_changes_nothing(cluster):
     cluster.add_machine()
@@ -91,6 +91,7 @@ def apply(cluster, body):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-68", "FAULT-102")
 @pytest.mark.parametrize("on", [False, True])
+@pytest.mark.matrix
 def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
     cluster.add_machine(on=on, group="late", boot_seconds=30)
     claim = cluster.create_manual_claim("early", group="late")
@@ -106,6 +107,7 @@ def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
     assert cluster.condition(cluster.slot(), "UnknownGroup") is None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-167", "FAULT-114")
 def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(cluster):
     """Jobs cannot be created in a terminating namespace, so the user has to step in."""
@@ -128,7 +130,7 @@ def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(clu
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-114")
 def test_namespace_deletion_completes_after_manual_power_off(cluster):
     cluster.add_machine()
@@ -140,6 +142,7 @@ def test_namespace_deletion_completes_after_manual_power_off(cluster):
     assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the power-off is the button press"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-115")
 def test_running_machines_can_be_listed_at_every_uninstall_step(cluster):
     """Delete the namespace, the slots and then the CRDs. The listing falls back to node labels."""

@@ -539,13 +539,14 @@ def test_every_guard_has_scenario():
     assert set(SCENARIOS) == {*lists.STARTUP_GUARDS, *lists.SHUTDOWN_GUARDS}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CHANGE-16")
 @pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
 def test_scenario_passes_with_all_guards(operation, guard):
     run_scenario(SCENARIOS[guard], operation)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CHANGE-16")
 @pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
 def test_scenario_fails_without_its_guard(operation, guard, monkeypatch):
@@ -575,6 +576,7 @@ def operation(request, monkeypatch):
 
 
 @pytest.mark.requirement("CHANGE-16")
+@pytest.mark.matrix
 def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, operation, monkeypatch, capsys):
     trigger = prepare_operation(cluster, operation)
     set_on_battery(cluster)
@@ -599,6 +601,7 @@ def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, op
     assert "(delayed: the UPS is on battery)" in waiting_text(cluster, cluster.slot())
 
 
+@pytest.mark.exhaustive
 def test_new_guard_blocks_uncached_check_until_it_passes(cluster, operation):
     trigger = prepare_operation(cluster, operation)
     expect_uncached_check_to_block(cluster, operation, trigger, lambda: set_on_battery(cluster))

@@ -6,10 +6,9 @@ from virtual.queries import is_off_and_idle
 
 from homelab_autoscaler.settings import Settings
 
-pytestmark = pytest.mark.faults
+pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-40", "CLAIM-46", "CLAIM-124", "STATE-28", "STATE-30", "FAULT-116")
 def test_idle_cluster_causes_no_writes_for_thirty_minutes(cluster):
     """Covers a ready machine, one that was shut down, one that failed to boot and one never used."""
@@ -61,7 +60,6 @@ def test_history_expiry_writes_only_slot_status():
         assert cluster.slot().status.activations_total == 1
 
 
-@pytest.mark.slow
 def test_finished_claims_are_not_reconciled_on_slot_change_but_still_expire(cluster):
     """A slot change skips finished claims, because every claim of the last hour would otherwise delay a reclaim."""
     cluster.add_machine()

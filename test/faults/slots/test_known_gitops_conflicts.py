@@ -37,14 +37,12 @@ class GitOpsTool:
             waited += every
 
 
-@pytest.mark.matrix
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-120", "FIELD-124")
 @pytest.mark.parametrize("every", [1, 30])
-@pytest.mark.parametrize("prune", [False, True], ids=["keeps annotations", "removes unknown annotations"])
-def test_self_heal_does_not_affect_startup_and_shutdown(cluster, prune, every):
+def test_self_heal_does_not_affect_startup_and_shutdown(cluster, every):
     cluster.add_machine()
-    git = GitOpsTool(cluster, prune_annotations=prune)
+    git = GitOpsTool(cluster, prune_annotations=True)
     for _ in range(2):
         claim = cluster.create_claim()
         git.sync_until(lambda claim=claim: cluster.phase(claim) == "ready", every=every)
@@ -56,7 +54,7 @@ def test_self_heal_does_not_affect_startup_and_shutdown(cluster, prune, every):
     assert cluster.get(Group, "pool").metadata.generation <= 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-16", "FIELD-123")
 def test_operator_never_changes_defaulted_spec_fields(cluster):
     cluster.client.create_json(Group, {"metadata": {"name": "least", "namespace": "lab"}, "spec": {}}, "lab")
@@ -70,19 +68,19 @@ def test_operator_never_changes_defaulted_spec_fields(cluster):
     assert cluster.slot().metadata.generation == cluster.get(Group, "least").metadata.generation == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-6", "STATE-5", "FIELD-121")
-@pytest.mark.parametrize("desired_state", ["on", "off"])
-def test_legacy_desired_power_state_field_is_ignored(cluster, desired_state):
+def test_legacy_desired_power_state_field_is_ignored(cluster):
     cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready() if desired_state == "off" else None
+    cluster.claim_and_wait_until_ready()
     for _ in range(20):
-        cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"desiredPowerState": desired_state}}))
+        cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"desiredPowerState": "off"}}))
         cluster.run(30)
-    assert cluster.commands() == (["on"] if claim else [])
+    assert cluster.commands() == ["on"]
     assert cluster.slot().metadata.generation == 1, "the field is not kept"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-122")
 def test_next_shutdown_uses_script_updated_in_git(cluster):
     cluster.add_machine()

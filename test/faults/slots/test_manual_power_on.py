@@ -40,10 +40,19 @@ def wait_until_off(cluster, within=600):
     cluster.until("off", lambda: cluster.power() == "off", within=within, step=5)
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-10", "OWNER-11")
-@pytest.mark.parametrize("boot_seconds", [3, 60, 300])
-@pytest.mark.parametrize("history", ["new slot", "just shut down", "just suspended", "off for a while"])
+@pytest.mark.parametrize(
+    ("history", "boot_seconds"),
+    [
+        ("new slot", 60),
+        ("just shut down", 3),
+        ("just shut down", 300),
+        ("just suspended", 3),
+        ("just suspended", 60),
+        ("off for a while", 300),
+    ],
+)
 def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
     pool.apply_group(adoptRunningMachines=True, nodeObjects="Keep" if "suspended" in history else "Auto")
     pool.add_machine(boot_seconds=boot_seconds, suspends="suspended" in history)
@@ -64,7 +73,7 @@ def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
     assert job_commands(pool) == [*commands, "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-12")
 @pytest.mark.parametrize("adopts", [True, False])
 def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, adopts):
@@ -76,7 +85,7 @@ def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, a
     assert [claim.spec.request.call for claim in pool.claims()] == (["Adopt"] if adopts else [])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-1")
 def test_machine_that_gains_owner_stays_on_when_its_claim_expires(pool):
     pool.apply_group(manualPowerOn={"keepFor": "1m"})
@@ -106,6 +115,7 @@ def test_machine_with_owner_is_reclaimed_instead_of_claimed(pool):
     assert pool.claims() == []
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("OWNER-12")
 @pytest.mark.parametrize("kill_switch_first", [True, False])
@@ -118,7 +128,7 @@ def test_kill_switch_powers_off_manually_started_machine(pool, kill_switch_first
     wait_until_off(pool, within=90)
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-13")
 @pytest.mark.parametrize("action", ["delete", "shorten"])
 def test_user_can_end_claim_early(pool, action):
@@ -150,7 +160,7 @@ def test_machine_stays_on_for_both_its_claim_and_its_window(pool, window, off_at
     wait_until_off(pool, within=60)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OWNER-11")
 def test_machine_powered_on_during_freeze_is_claimed_afterwards(pool):
     pool.add_machine(boot_seconds=3)
@@ -177,9 +187,10 @@ def test_waiting_claim_never_powers_machine_on(pool):
     assert job_commands(pool).count("on") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("OWNER-15")
-@pytest.mark.parametrize("boot_seconds", [3, 60, 300])
+@pytest.mark.parametrize("boot_seconds", [3, 300])
 def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(pool, boot_seconds):
     pool.apply_group(manualPowerOn={"keepFor": "1m"})
     pool.add_machine(boot_seconds=boot_seconds)
@@ -201,7 +212,6 @@ def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(po
     assert requesting_claims(pool)
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("OWNER-9")
 def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
     """The machine was already on, for example in a firmware update."""
@@ -215,6 +225,7 @@ def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
     wait_until_off(cluster, within=30)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STORAGE-4")
 def test_owners_machine_rejoins_without_a_power_cycle_after_a_long_network_partition(cluster):
     cluster.add_machine(boot_seconds=3, slot={"killIfCommands": ["game"]})

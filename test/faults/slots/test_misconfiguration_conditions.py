@@ -29,6 +29,7 @@ def test_pool_reports_no_capacity_until_cpu_and_memory_are_set(cluster):
     assert cluster.condition(cluster.get(Group, "bare"), "NoCapacity") is None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-32")
 def test_slot_that_adds_readiness_taint_does_not_boot_until_corrected(cluster):
     """The webhook did not catch this. Every boot would fail at the readiness gate with a misleading error."""

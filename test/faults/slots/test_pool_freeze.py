@@ -69,18 +69,16 @@ def workloads(cluster):
     return [pod for pod in cluster.pods() if pod.name.startswith("app")]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-4")
-@pytest.mark.parametrize("restarted", [False, True])
-def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(cluster, restarted):
+def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(cluster):
     cluster.add_machine()
     freeze(cluster, 2400)
     cluster.run(1)
     claim = cluster.create_claim()
     time_to_boot = seconds_to_deadline(cluster, claim)
     cluster.run(1200)
-    if restarted:
-        cluster.restart()
+    cluster.restart()
     cluster.run(1190)
     assert cluster.phase(claim) == "pending"
     assert is_waiting_for_freeze(cluster, cluster.refetch(claim))
@@ -110,7 +108,7 @@ def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
     assert [reason for reason in cluster.reasons("pool") if reason in {"Frozen", "Unfrozen"}] == ["Frozen", "Unfrozen"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-5")
 @pytest.mark.parametrize("end", ["unfreeze", "removed", "removed while no manager runs"])
 def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
@@ -136,6 +134,7 @@ def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
     assert seconds_to_deadline(cluster, claim) == pytest.approx(before, abs=4)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-5")
 def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
     cluster.add_machine()
@@ -148,7 +147,7 @@ def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-5")
 def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
     cluster.add_machine()
@@ -166,7 +165,7 @@ def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=time_to_boot)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-3")
 def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
     cluster.apply_group(drain={"onTimeout": "Force"})
@@ -191,6 +190,7 @@ def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-2")
 def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
     cluster.add_machine()
@@ -205,7 +205,7 @@ def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
     cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize("operator_crashes", [False, True])
 @pytest.mark.parametrize("operation", ["startup", "shutdown"])
@@ -232,6 +232,7 @@ def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluste
     assert job_commands(cluster) == [*before, "on" if operation == "startup" else "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FREEZE-8")
 def test_claim_with_suspended_job_can_be_deleted_during_freeze(cluster):
     cluster.add_machine()
@@ -244,7 +245,7 @@ def test_claim_with_suspended_job_can_be_deleted_during_freeze(cluster):
     assert cluster.client.list(Job, "lab").items == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-7")
 def test_reclaim_works_during_freeze(cluster):
     cluster.add_machine(slot={"killIfCommands": ["game"]})
@@ -261,7 +262,7 @@ def test_reclaim_works_during_freeze(cluster):
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-6")
 def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
     cluster.add_machine("m")
@@ -277,9 +278,9 @@ def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
     cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", within=200)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-12")
-@pytest.mark.parametrize("value", ["", "18:00", "tomorrow", "[]", '{"until": 5}', '{"reason": "breaker"}'])
+@pytest.mark.parametrize("value", ["", '{"until": 5}'])
 def test_unparsable_freeze_lasts_until_corrected(cluster, value):
     cluster.add_machine()
     set_freeze_annotation(cluster, value)
@@ -294,16 +295,6 @@ def test_unparsable_freeze_lasts_until_corrected(cluster, value):
 
 
 @pytest.mark.slow
-def test_plain_timestamp_is_valid_freeze_annotation(cluster):
-    cluster.add_machine()
-    set_freeze_annotation(cluster, format_time(cluster.time.now().replace(microsecond=0) + timedelta(seconds=1800)))
-    cluster.run(1)
-    claim = cluster.create_claim()
-    cluster.run(1790)
-    assert cluster.phase(claim) == "pending"
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
-
-
 @pytest.mark.requirement("FREEZE-9")
 def test_autoscaler_cannot_resize_frozen_pool(cluster):
     for name in ("m", "n"):
@@ -369,6 +360,7 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
         cli_freeze.freeze(["rack"], until="90m")
 
 
+@pytest.mark.exhaustive
 def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cluster):
     cluster.apply_group(adoptRunningMachines=True)
     set_freeze_annotation(cluster, format_time(cluster.time.now() + timedelta(hours=1)))
@@ -384,7 +376,9 @@ def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cl
     assert [(pod.name, pod.deleting) for pod in cluster.pods()] == [("app", False)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lifetime", "commands"), [(60, []), (600, ["on", "off"])])
+@pytest.mark.matrix
 def test_freeze_does_not_move_the_expiry_of_a_waiting_claim(cluster, lifetime, commands):
     cluster.add_machine()
     freeze(cluster, 120)

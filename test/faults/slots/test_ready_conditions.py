@@ -17,6 +17,7 @@ def state(obj, condition_type="Ready"):
     return next(f"{entry.status} {entry.reason}" for entry in obj.status.conditions if entry.type == condition_type)
 
 
+@pytest.mark.exhaustive
 def test_slot_and_schedule_are_ready_before_during_and_after_window(cluster):
     cluster.add_machine()
     cluster.apply_schedule()
@@ -44,6 +45,7 @@ def test_slot_and_schedule_are_ready_before_during_and_after_window(cluster):
     assert writes[before:] == []
 
 
+@pytest.mark.exhaustive
 def test_slot_and_schedule_are_not_ready_when_requested_machine_loses_power(cluster):
     cluster.add_machine()
     cluster.apply_schedule()
@@ -53,6 +55,7 @@ def test_slot_and_schedule_are_not_ready_when_requested_machine_loses_power(clus
     assert (state(cluster.slot()), state(cluster.scheduled_machine())) == ("False NodeNotReady", "False NodeNotReady")
 
 
+@pytest.mark.exhaustive
 def test_slot_is_ready_again_once_machine_is_off_after_failed_boot(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", commands_sent=0, code=1)
@@ -81,6 +84,7 @@ def test_empty_group_is_ready_unless_its_freeze_is_unreadable(cluster):
     assert state(cluster.get(Group, "pool")) == "False Frozen"
 
 
+@pytest.mark.slow
 def test_dry_run_is_ready_although_machines_are_not_powered_on_or_off(cluster):
     cluster.assembly = replace(cluster.assembly, dry_run=True)
     cluster.restart()
@@ -92,6 +96,7 @@ def test_dry_run_is_ready_although_machines_are_not_powered_on_or_off(cluster):
     assert [state(obj).split()[0] for obj in objects] == ["True"] * 4
 
 
+@pytest.mark.exhaustive
 def test_reclaim_and_its_slot_are_ready_once_owner_has_machine(cluster):
     cluster.add_machine()
     cluster.claim_and_wait_until_ready()

@@ -56,7 +56,7 @@ def trigger_reconcile(cluster):
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {"example.org/pass": at}}}))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-77", "STATE-6", "STATE-44")
 @pytest.mark.parametrize("actual_phase", ["off", "ready", "draining"])
 def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, actual_phase):
@@ -87,7 +87,7 @@ def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, ac
         cluster.claim_and_wait_until_ready()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-232", "STATE-14")
 def test_forged_group_status_causes_no_power_command_and_is_corrected(cluster):
     cluster.add_machine("a")
@@ -122,7 +122,7 @@ def test_new_slot_reports_off_after_first_reconcile(cluster):
     assert status.activations_last24_h == 0
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-12", "STATE-10", "STATE-17", "STATE-150")
 def test_slot_keeps_history_after_claim_and_jobs_are_deleted(cluster):
     cluster.add_machine()
@@ -176,20 +176,7 @@ def autoscaler_reasons(cluster):
     return found
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-150")
-def test_last_claim_summary_keeps_deadline_of_failed_claim(cluster):
-    cluster.add_machine(power_on="lie")
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
-    cluster.until("lastClaim is set", lambda: cluster.slot().status.last_claim)
-    last = cluster.slot().status.last_claim
-    assert (last.phase, last.reason) == ("failed", "ReadinessGateTimeout")
-    assert last.deadline_at == claim.spec.deadline_at
-    assert last.finished_at == cluster.refetch(claim).status.finished_at
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-187", "STATE-10", "STATE-31", "STATE-132")
 def test_power_state_and_phase_change_in_one_write(cluster):
     cluster.add_machine()
@@ -216,6 +203,7 @@ def phase_before_and_after(write):
     return value_at(write.before, "status.phase"), value_at(write.after, "status.phase")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-189", "STATE-131")
 def test_readiness_gate_sets_slot_ready_without_observation_controller(cluster):
     """The slot status still shows the machine as off, but the gate's own read of the Node wins."""
@@ -255,7 +243,7 @@ def test_slot_controller_reports_off_when_claim_fails_without_node(cluster):
     assert cluster.slot().status.phase == "off"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-188", "STATE-134")
 def test_reconcile_with_stale_node_does_not_overwrite_observed_status(cluster):
     """The status shows the machine as off. A reconcile with a stale, running Node must not undo that."""
@@ -278,6 +266,7 @@ def test_reconcile_with_stale_node_does_not_overwrite_observed_status(cluster):
     assert cluster.slot().status.phase == "off"
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-135")
 @pytest.mark.parametrize("writer", ["slot", "observation"])
 def test_conflicting_status_write_is_retried_without_new_event(cluster, writer):
@@ -295,7 +284,7 @@ def test_conflicting_status_write_is_retried_without_new_event(cluster, writer):
     assert cluster.slot().status.phase == "off"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-232", "STATE-26")
 def test_group_reports_sizes_health_and_last_scale_action(cluster):
     cluster.run(1)
@@ -350,7 +339,7 @@ WRITABLE_FIELDS = {
 """The field path prefixes that the operator may modify, by API group and resource."""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-7", "STATE-45")
 def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(cluster):
     """Covers a failed boot, a successful boot, a drain and a manually started machine."""

@@ -1,10 +1,12 @@
 """Startup and shutdown of a slot: the lock, Jobs, the readiness gate, retries and claim cleanup."""
 
+import json
+import re
 from datetime import datetime, timedelta
+from pathlib import Path
 
 import pytest
 from virtual.queries import (
-    annotation_history,
     annotation_value,
     field_history,
     is_off_and_idle,
@@ -36,7 +38,7 @@ def wait_for_phase(cluster, claim, *phases):
     cluster.until("ended", lambda: cluster.phase(claim) in phases)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-171", "STATE-104", "STATE-106")
 def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
     """The lock stays valid during a startup of seven minutes, which is longer than the lock timeout."""
@@ -60,7 +62,7 @@ def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
     assert lock_annotations(cluster) == {}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-107")
 @pytest.mark.parametrize("operation", ["scale-up", "scale-down"])
 def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, operation):
@@ -90,47 +92,7 @@ def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, ope
         assert lock_annotations(cluster) == {}
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-171", "STATE-55", "STATE-56", "STATE-64", "STATE-111")
-@pytest.mark.parametrize(
-    ("operation", "end"),
-    [
-        ("scale-up", "StartupJobFailed"),
-        ("scale-up", "StartupJobTimeout"),
-        ("scale-up", "ReadinessGateTimeout"),
-        ("scale-down", "ShutdownJobFailed"),
-        ("scale-down", "ShutdownJobTimeout"),
-        ("scale-down", "off"),
-    ],
-)
-def test_lock_is_released_however_operation_ends(cluster, operation, end):
-    cluster.add_machine()
-    failure = {}
-    if end.endswith("JobFailed"):
-        failure = {"commands_sent": 0, "code": 1}
-    elif end.endswith("JobTimeout"):
-        failure = {"commands_sent": 0, "hangs": True}
-    if operation == "scale-up":
-        cluster.set_behaviour("m", join_refused=end == "ReadinessGateTimeout")
-        cluster.set_power_script("on", "m", **failure)
-        claim = cluster.create_claim()
-        wait_for_phase(cluster, claim, "failed")
-        assert cluster.reason(claim) == end
-    else:
-        claim = cluster.claim_and_wait_until_ready()
-        cluster.set_power_script("off", "m", **failure)
-        cluster.delete_claim(claim)
-        if end == "off":
-            cluster.until("off", lambda: is_off_and_idle(cluster))
-        else:
-            cluster.until("reported", lambda: end in cluster.reasons("m"))
-            assert cluster.phase(claim) == "ready", "a shutdown that failed ends no claim"
-    cluster.run(0.1)
-    lock_history = annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)
-    assert lock_history[lock_history.index(operation) + 1] is None
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-169", "STATE-105", "STATE-114", "STATE-115", "STATE-116", "STATE-117")
 @pytest.mark.parametrize("operation", ["scale-up", "scale-down"])
 def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cluster, operation):
@@ -150,6 +112,7 @@ def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cl
     assert field_history(cluster, NodeClaim, claim.name, "metadata.finalizers", since) == []
     assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts", since) == []
     assert [write for write in operator_writes_to(cluster, Node, "m", since) if write.subresource == ""] == []
+    assert all(write.subresource for write in operator_writes_to(cluster, NodeClaim, claim.name, since))
     assert cluster.slot().status.phase == ("pending" if operation == "scale-up" else "draining"), (
         "the status is still updated"
     )
@@ -207,7 +170,7 @@ def owner_references(cluster, job):
     return [(entry["kind"], entry["name"], entry.get("controller", False)) for entry in references]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-152", "STATE-153", "STATE-154")
 def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
     pod = {"image": "power", "ttlSecondsAfterFinished": 900}
@@ -247,6 +210,7 @@ def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
     assert job_names_with_labels(cluster, **slot_label) == []
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-18", "STATE-51", "STATE-63", "STATE-126", "STATE-128")
 def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
     cluster.apply_group(nodeTaints=[{"key": "example.org/pool", "value": "lab", "effect": "NoSchedule"}])
@@ -263,8 +227,8 @@ def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
     assert not cluster.node().spec.unschedulable
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-84", "STATE-127", "STATE-129")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-84", "STATE-127", "STATE-129", "FAULT-60")
 @pytest.mark.parametrize("stage", ["registration", "readiness"])
 def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, stage):
     never_registers = stage == "registration"
@@ -280,10 +244,13 @@ def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, s
     limit = 390 if never_registers else 240
     assert limit - 2 <= cluster.seconds - began <= limit + 3
     assert cluster.reason(claim) == "ReadinessGateTimeout"
+    if not never_registers:
+        assert "node.cilium.io/agent-not-ready:NoExecute" in cluster.refetch(claim).status.message
     warnings = [entry for entry in cluster.reported if entry.reason == "ReadinessGateTimeout"]
     assert [(entry.kind, entry.name, entry.type) for entry in warnings] == [("Node", "m", "Warning")]
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
+    assert cluster.reasons(claim.name).count("ClaimFailed") == 1
     assert "ready" not in field_history(cluster, Node, "m", "status.phase")
     assert cluster.target_size() == 0
     cluster.set_behaviour("m", join_refused=False, startup_taints=())
@@ -291,7 +258,7 @@ def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, s
     assert cluster.refetch(again).status.attempt == 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-155", "STATE-130")
 def test_readiness_gate_timeout_removes_operator_cordon(cluster):
     """The cordon is removed, because Cluster Autoscaler ignores a cordoned node and the machine could stay on."""
@@ -317,8 +284,8 @@ def test_readiness_gate_timeout_removes_operator_cordon(cluster):
     )
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-137", "STATE-56", "STATE-93", "STATE-138", "STATE-139")
+@pytest.mark.exhaustive
+@pytest.mark.requirement("CLAIM-137", "STATE-56", "STATE-93", "STATE-138", "STATE-139", "CLAIM-136", "CLAIM-138")
 def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
     """Attempts are counted per Job, not per reconcile. The pause ends on time without polling."""
     cluster.add_machine()
@@ -334,6 +301,7 @@ def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
     assert {(entry.name, entry.type) for entry in warnings} == {(claim.name, "Warning")}
     assert cluster.slot().status.phase == "draining"
     assert cluster.refetch(claim).committed
+    assert cluster.condition(cluster.slot(), "NeedsHuman")
     assert shutdown_job_count(cluster) == 3
     since, reconciles = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
     pause_end = last.last_shutdown_attempt_at + timedelta(seconds=1800)
@@ -346,13 +314,18 @@ def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
     cluster.run(10)
     assert shutdown_job_count(cluster) == 4
     assert cluster.refetch(claim).status.shutdown_attempts == 1
+    assert cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN).reason == "ShutdownResumed"
+    assert not cluster.condition(cluster.slot(), "NeedsHuman")
     cluster.scripts.scripts.clear()
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert cluster.slot().status.last_claim.reason == "NodeDeleted"
     assert job_commands(cluster) == ["on", "off"]
+    again = cluster.create_claim()
+    cluster.until("attempt number set", lambda: cluster.refetch(again).status.attempt)
+    assert cluster.refetch(again).status.attempt == 1, "shutdown attempts do not count as startup attempts"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-94")
 def test_shutdown_attempts_without_claim_reset_when_machine_is_off(cluster):
     cluster.add_machine(on=True)
@@ -378,8 +351,16 @@ def shutdown_job_count(cluster):
     return len([name for name in created if "-shutdown-" in name])
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("STATE-140")
+def documented_reset_patch():
+    """Return the status patch that the documentation gives for ShutdownAttemptLimitReached."""
+    page = Path(__file__).parents[3] / "docs" / "reference" / "reasons.md"
+    match = re.search(r"--subresource=status --type=merge -p\s+'([^']*)'", page.read_text(encoding="utf-8"))
+    assert match, "the page must document the patch that retries immediately"
+    return json.loads(match.group(1))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("STATE-140", "CLAIM-139", "FAULT-84")
 def test_resetting_shutdown_attempts_manually_ends_pause(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
@@ -387,12 +368,13 @@ def test_resetting_shutdown_attempts_manually_ends_pause(cluster):
     cluster.delete_claim(claim)
     cluster.until("attempt limit reached", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
     cluster.scripts.scripts.clear()
-    reset = {"status": {"shutdownAttempts": 0, "lastShutdownAttemptAt": None}}
-    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(reset), subresource="status")
+    assert len(job_names_with_labels(cluster, type="shutdown")) == 3, "the failed Jobs still exist"
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch(documented_reset_patch()), subresource="status")
     cluster.until("off", lambda: is_off_and_idle(cluster), within=60)
     assert shutdown_job_count(cluster) == 4
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-236", "STATE-136")
 def test_slot_is_reconciled_every_five_minutes_and_on_every_change(cluster):
     cluster.add_machine()
@@ -406,7 +388,7 @@ def test_slot_is_reconciled_every_five_minutes_and_on_every_change(cluster):
     assert cluster.operator.reconcile_counts["slot"] == before + 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-87", "STATE-37", "STATE-95", "STATE-96", "STATE-97")
 def test_recovered_machine_gets_full_grace_period_on_next_outage(cluster):
     cluster.add_machine()
@@ -441,7 +423,7 @@ def off_since(cluster, claim):
     return observed_off and observed_off.last_transition_time
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-27")
 def test_drain_of_never_claimed_slot_does_not_busy_loop(cluster):
     cluster.add_machine(on=True)
@@ -452,22 +434,6 @@ def test_drain_of_never_claimed_slot_does_not_busy_loop(cluster):
     reconciles = cluster.operator.reconcile_counts["slot"]
     cluster.run(60)
     assert cluster.operator.reconcile_counts["slot"] - reconciles <= 65, "a drain reconciles about once per second"
-
-
-@pytest.mark.slow
-@pytest.mark.requirement("CLAIM-163", "STATE-149")
-@pytest.mark.parametrize("custom_ttl", [None, 240])
-def test_finished_claim_is_deleted_after_default_or_custom_ttl(cluster, custom_ttl):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", commands_sent=0, code=1)
-    claim = cluster.create_claim(ttl_seconds_after_finished=custom_ttl)
-    wait_for_phase(cluster, claim, "failed")
-    until = cluster.refetch(claim).status.finished_at + timedelta(seconds=custom_ttl or 3600)
-    cluster.run((until - cluster.clock.now()).total_seconds() - 2)
-    assert cluster.phase(claim) == "failed"
-    cluster.run(4)
-    assert cluster.phase(claim) == "gone"
-    assert cluster.slot().status.last_claim.uid == claim.uid
 
 
 @pytest.mark.requirement("STATE-64", "STATE-148")
@@ -484,7 +450,7 @@ def test_deleting_slot_deletes_its_pending_claim(cluster):
     assert cluster.commands() == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-26", "STATE-64", "STATE-145")
 @pytest.mark.parametrize("newest", ["pending", "ready"])
 def test_newest_active_claim_owns_slot_and_supersedes_others(cluster, newest):

@@ -120,15 +120,16 @@ def shutting_down(cluster):
     cluster.run(2)
 
 
-CLAIMED = [
-    ready,
+ON = [
     ready_with_stale_lock,
-    booting,
     booting_with_running_job,
     booting_before_job_is_recorded,
     pending_and_on,
+    unclaimed,
+    draining,
+    on_after_failed_claim,
+    booting_with_deleted_claim,
 ]
-ON = [*CLAIMED, unclaimed, draining, on_after_failed_claim, booting_with_deleted_claim]
 OFF = [off, off_after_failed_claim, off_with_deleted_claim, shutting_down]
 
 
@@ -150,7 +151,8 @@ def waiting_message(cluster):
     return cluster.condition(cluster.slot(), "Waiting").message
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize("state", ON, ids=lambda state: state.__name__)
 def test_running_machine_stays_on_until_its_claim_is_deleted(cluster, state):
     inherited = state(cluster)
@@ -195,7 +197,6 @@ def test_frozen_pool_is_taken_over_and_stays_on_after_the_freeze(cluster):
     assert [claim.phase for claim in cluster.claims()] == ["ready"]
 
 
-@pytest.mark.exhaustive
 def test_reclaim_before_the_takeover_ends_the_claim_without_a_shutdown(cluster):
     ready(cluster)
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
@@ -282,10 +283,11 @@ def test_objects_from_manifests_migrate_are_taken_over_when_applied_one_by_one(c
         cluster.run(5)
 
     take_over(cluster)
-    assert [claim.phase for claim in cluster.claims()] == (["ready"] if state in ON else [])
+    assert [claim.phase for claim in cluster.claims()] == ([] if state in OFF else ["ready"])
     assert inherited is None or cluster.claims()[0].name == inherited.name
 
 
+@pytest.mark.slow
 def test_running_machine_is_adopted_if_its_slot_was_moved_without_migrate(cluster):
     cluster.add_machine(on=True)
     cluster.run(90)
@@ -296,6 +298,7 @@ def test_running_machine_is_adopted_if_its_slot_was_moved_without_migrate(cluste
     assert cluster.commands() == []
 
 
+@pytest.mark.slow
 def test_slot_in_the_operators_namespace_is_not_taken_over_and_can_be_deleted(cluster):
     claim = ready(cluster)
     cluster.assembly = replace(cluster.assembly, operator_namespace=NAMESPACE)

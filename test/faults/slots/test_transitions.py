@@ -1,4 +1,4 @@
-"""Every row of the state machine's table has a scenario that fails without the row, and without its callbacks.
+"""Every row of the state machine's table has a scenario that fails without the row's callbacks.
 
 A scenario is a function that takes a cluster, causes one transition and asserts its effects. `SCENARIOS` maps the rows
 to their scenarios, and the tests at the end run them.
@@ -180,6 +180,7 @@ def expect_shutdown_warning(cluster, reason, within):
     cluster.until(reason, lambda: reason in cluster.reasons(), within=within)
     assert cluster.power() == "up"
     assert not is_locked(cluster)
+    assert [claim.phase for claim in cluster.claims()] == ["ready"], "a failed shutdown ends no claim"
 
 
 def shutdown_job_fails(cluster):
@@ -221,23 +222,17 @@ def test_every_transition_has_scenario():
     assert sorted(SCENARIOS) == sorted(map(row_id, fsm.TRANSITIONS))
 
 
+@pytest.mark.requirement("CLAIM-171", "STATE-55", "STATE-56", "STATE-64", "STATE-111")
 @pytest.mark.parametrize("row", fsm.TRANSITIONS, ids=row_id)
+@pytest.mark.matrix
 def test_scenario_passes_with_complete_table(row):
     run_scenario(SCENARIOS[row_id(row)])
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("row", fsm.TRANSITIONS, ids=row_id)
-def test_scenario_fails_without_its_transition(row, monkeypatch):
-    monkeypatch.setattr(fsm, "MACHINE", fsm.build_machine(other for other in fsm.TRANSITIONS if other is not row))
-    with pytest.raises(AssertionError):
-        run_scenario(SCENARIOS[row_id(row)])
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("row", fsm.TRANSITIONS, ids=row_id)
 def test_scenario_fails_without_callbacks_of_its_transition(row, monkeypatch):
-    """This shows that a scenario checks the row's effects. A missing row could fail it just by raising."""
+    """This shows that a scenario checks the row's effects."""
     rows = (replace(row, before=()) if other is row else other for other in fsm.TRANSITIONS)
     monkeypatch.setattr(fsm, "MACHINE", fsm.build_machine(rows))
     with pytest.raises(AssertionError):

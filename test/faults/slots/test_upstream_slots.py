@@ -28,6 +28,7 @@ def set_long_label(cluster, pool):
     cluster.run(1)
 
 
+@pytest.mark.exhaustive
 def test_autoscaler_boots_slot_that_has_only_the_short_label(cluster):
     add_upstream_machine(cluster)
     assert cluster.raw(names.GROUP, "nodes", "m")["status"]["activationsLast24H"] == 0
@@ -43,6 +44,7 @@ def test_autoscaler_boots_slot_that_has_only_the_short_label(cluster):
     assert spec["template"]["spec"]["priorityClassName"] == "system-cluster-critical"
 
 
+@pytest.mark.exhaustive
 def test_status_reports_health_and_last_startup_and_shutdown(cluster):
     add_upstream_machine(cluster)
     status = cluster.slot().status
@@ -67,6 +69,7 @@ def test_status_reports_health_and_last_startup_and_shutdown(cluster):
     assert (stopped.last_claim.scaled_down_at, stopped.last_claim.shutdown_attempts) == (deleted_at, 1)
 
 
+@pytest.mark.slow
 def test_stored_scale_down_time_does_not_skip_a_window(cluster):
     add_upstream_machine(cluster)
     cluster.advance_to("09:06")
@@ -92,6 +95,7 @@ def test_different_group_labels_block_only_the_startup_of_that_slot(cluster):
     assert (cluster.commands(), cluster.commands("other")) == ([], ["on"])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("deleted", ["claim", "slot"])
 def test_different_group_labels_delay_the_shutdown_until_corrected(cluster, deleted):
     add_upstream_machine(cluster)
@@ -108,6 +112,7 @@ def test_different_group_labels_delay_the_shutdown_until_corrected(cluster, dele
     cluster.until("off", lambda: cluster.power() == "off")
 
 
+@pytest.mark.exhaustive
 def test_slot_with_longest_name_boots_and_shuts_down(cluster):
     name = "n" * 63
     cluster.add_machine(create_slot=False)

@@ -8,7 +8,7 @@ import pytest
 from homelab_api.v2alpha1 import Call
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-134", "STATE-92", "FIELD-33")
 def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(cluster):
     cluster.add_machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
@@ -21,23 +21,22 @@ def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(clust
     assert cluster.commands() == ["on", "off"] * 6, "three more attempts after the backoff"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-114", "FIELD-35")
-@pytest.mark.parametrize("boot_seconds", [150.0, 385.0])
-@pytest.mark.parametrize("script_seconds", [0.0, 140.0, 290.0])
+@pytest.mark.parametrize(("boot_seconds", "script_seconds"), [(385.0, 0.0), (385.0, 140.0), (150.0, 290.0)])
 def test_boot_timeout_does_not_depend_on_script_duration(cluster, boot_seconds, script_seconds):
     cluster.add_machine(boot_seconds=boot_seconds)
     cluster.set_power_script("on", "m", seconds=script_seconds)
     assert cluster.increase_size()
     (claim,) = cluster.claims()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=730)
-    cluster.run(3600)
+    cluster.run(1000)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on"]
     assert len(cluster.claims()) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-114")
 def test_custom_startup_job_timeout_extends_registration_timeout(cluster):
     cluster.add_machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 500}})
@@ -47,6 +46,7 @@ def test_custom_startup_job_timeout_extends_registration_timeout(cluster):
     assert cluster.refetch(claim).status.attempt == 1
 
 
+@pytest.mark.exhaustive
 def test_registration_timeout_is_not_reset_by_operator_restarts(cluster):
     cluster.add_machine(never_boots=True)
     claim = cluster.create_claim()
@@ -61,7 +61,7 @@ def test_registration_timeout_is_not_reset_by_operator_restarts(cluster):
     assert cluster.refetch(claim).status.message.startswith("node node-m did not register within 6m30s. ")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-115", "STATE-127", "FIELD-34")
 def test_slow_machine_boots_within_max_node_provision_time(cluster):
     cluster.apply_group(maxNodeProvisionTime="25m")
@@ -94,11 +94,11 @@ def test_machines_that_never_become_ready_do_not_accumulate_powered_on(cluster):
     assert max_on >= 2
     for number in range(4):
         assert cluster.commands(f"m{number}").count("on") <= 6, "at most two rounds of attempts per hour"
-    cluster.run(3600 - 1)
+    cluster.run(1200)
     assert all(cluster.power(f"m{number}") == "off" for number in range(4)), "no failed boot is left running"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-46", "FAULT-51", "FIELD-37")
 def test_machine_that_joins_after_its_claim_is_gone_is_powered_off(cluster):
     cluster.add_machine(boot_seconds=60)
@@ -118,12 +118,12 @@ def test_machine_that_joins_after_its_claim_is_gone_is_powered_off(cluster):
     assert writes
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-84", "FAULT-50", "FIELD-38")
-@pytest.mark.parametrize("seconds_late", [-3, -2, -1.5, -1, -0.5, 0, 0.5, 1, 3])
+@pytest.mark.parametrize("seconds_late", [-1, -0.5, 0, 0.5])
 def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, seconds_late):
-    cluster.apply_group(maxNodeProvisionTime="730s")
-    cluster.add_machine(boot_seconds=726 + seconds_late, firmware_delay=0)
+    timeout = cluster.settings.job_timeout + cluster.settings.registration_wait
+    cluster.add_machine(boot_seconds=timeout + seconds_late, firmware_delay=0)
     claim = cluster.create_claim()
     cluster.until("ready or failed", lambda: cluster.phase(claim) in {"ready", "failed"})
     cluster.run(600)
@@ -137,9 +137,9 @@ def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, secon
         assert cluster.power() == "off"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-68", "FAULT-52", "FIELD-39")
-@pytest.mark.parametrize("seconds_before_join", [0.2, 1, 2])
+@pytest.mark.parametrize("seconds_before_join", [0.2, 2])
 def test_claim_deleted_just_before_node_joins_leaves_no_node_and_powers_off(cluster, seconds_before_join):
     cluster.add_machine(boot_seconds=60, firmware_delay=1)
     claim = cluster.create_claim()

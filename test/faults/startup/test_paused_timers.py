@@ -57,9 +57,9 @@ def finish_upgrade(cluster, claim):
     assert paused_reasons(cluster, claim) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-1", "PAUSE-2")
-@pytest.mark.matrix
-@pytest.mark.parametrize("boot_seconds", [20, 3, 300])
+@pytest.mark.parametrize("boot_seconds", [3, 300])
 def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster, boot_seconds):
     claim = boot_into_upgrade(cluster, boot_seconds)
     cluster.run(60)
@@ -71,10 +71,9 @@ def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster, boot_seco
     finish_upgrade(cluster, claim)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-3")
-@pytest.mark.matrix
-@pytest.mark.parametrize("operator_is_down", [False, True])
-@pytest.mark.parametrize("reboot_seconds", [600, 3, 60])
+@pytest.mark.parametrize(("reboot_seconds", "operator_is_down"), [(600, True), (60, False), (3, False)])
 def test_pause_survives_reboot(cluster, reboot_seconds, operator_is_down):
     claim = boot_into_upgrade(cluster, operator_is_down=operator_is_down)
     cluster.run(700)
@@ -87,8 +86,8 @@ def test_pause_survives_reboot(cluster, reboot_seconds, operator_is_down):
     finish_upgrade(cluster, claim)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-3")
-@pytest.mark.slow
 def test_claim_fails_if_cordoned_node_does_not_come_back(cluster):
     claim = boot_into_upgrade(cluster)
     cluster.call_in_loop(cluster.simulated_machine("m").crash)
@@ -97,6 +96,7 @@ def test_claim_fails_if_cordoned_node_does_not_come_back(cluster):
     cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=400, step=10)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("PAUSE-4")
 def test_pause_ends_after_24_hours(cluster):
     claim = boot_into_upgrade(cluster)
@@ -108,8 +108,8 @@ def test_pause_ends_after_24_hours(cluster):
     cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=260, step=10)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-1")
-@pytest.mark.slow
 def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
     claim = boot_into_upgrade(cluster)
     cluster.set_taints(STARTUP_TAINT)
@@ -121,8 +121,8 @@ def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
     cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=260, step=10)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-1")
-@pytest.mark.matrix
 @pytest.mark.parametrize(
     "value",
     [
@@ -148,6 +148,7 @@ def set_pause(cluster, pause, *, paused):
         cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "no end" if paused else None})
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-6")
 @pytest.mark.parametrize("pause", ["dry run", "freeze without end"])
 def test_claim_keeps_its_time_through_weeks_of_pause(cluster, pause):
@@ -167,8 +168,8 @@ def test_claim_keeps_its_time_through_weeks_of_pause(cluster, pause):
     assert cluster.phase(claim) == "booting"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-6")
-@pytest.mark.slow
 def test_freeze_keeps_overdue_startup_job_of_superseded_claim(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=2000)

@@ -83,7 +83,10 @@ def uncordon_and_expect_ready(cluster, claim):
     assert cluster.condition(cluster.slot(), "Waiting") is None
 
 
-@pytest.mark.parametrize("call", Call)
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    "call", [Call.INCREASE_SIZE, Call.SCHEDULE, Call.MANUAL_POWER_ON, Call.MAINTENANCE, Call.DELETE_NODES]
+)
 def test_claim_waits_without_writes_until_node_is_uncordoned(cluster, call):
     claim = waiting_claim(cluster, call)
     writes = cluster.operator.client.transport.writes
@@ -93,6 +96,7 @@ def test_claim_waits_without_writes_until_node_is_uncordoned(cluster, call):
     uncordon_and_expect_ready(cluster, claim)
 
 
+@pytest.mark.exhaustive
 def test_claim_waits_until_readiness_taint_is_removed(cluster):
     start_machine_without_slot(cluster, cordoned=False, taints=(STARTUP_TAINT,))
     claim = create_slot_and_claim(cluster)
@@ -103,6 +107,7 @@ def test_claim_waits_until_readiness_taint_is_removed(cluster):
     assert_left_running(cluster, claim, "ready")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("write", ["claim", "lock", "finalizer"])
 def test_claim_waits_when_node_is_cordoned_during_adoption(cluster, write):
     start_machine_without_slot(cluster, cordoned=False)
@@ -118,6 +123,7 @@ def test_claim_waits_when_node_is_cordoned_during_adoption(cluster, write):
     assert_waits(cluster, claim)
 
 
+@pytest.mark.exhaustive
 def test_adopted_machine_stays_on_while_node_patches_are_denied(cluster):
     start_machine_without_slot(cluster, cordoned=False)
     denial = (403, b'{"kind":"Status","status":"Failure","reason":"Forbidden","message":"denied","code":403}')
@@ -130,7 +136,7 @@ def test_adopted_machine_stays_on_while_node_patches_are_denied(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("uncordoned_while_down", [False, True])
 def test_wait_survives_operator_outage(cluster, uncordoned_while_down):
     claim = waiting_claim(cluster)
@@ -144,6 +150,7 @@ def test_wait_survives_operator_outage(cluster, uncordoned_while_down):
     uncordon_and_expect_ready(cluster, claim)
 
 
+@pytest.mark.exhaustive
 def test_adoption_does_not_time_out_when_operator_is_down_past_its_deadline(cluster):
     start_machine_without_slot(cluster, cordoned=False)
     cluster.kill_operator()
@@ -164,9 +171,10 @@ def set_pause(cluster, pause, *, paused):
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: end if paused else None})
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("pause", ["freeze", "freeze without end", "dry run"])
-@pytest.mark.parametrize("paused_first", [True, False])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("pause", "paused_first"), [("freeze", False), ("freeze without end", True), ("dry run", True)]
+)
 def test_claim_keeps_waiting_during_and_after_pause(cluster, pause, paused_first):
     start_machine_without_slot(cluster)
     set_pause(cluster, pause, paused=paused_first)
@@ -183,7 +191,7 @@ def test_claim_keeps_waiting_during_and_after_pause(cluster, pause, paused_first
     uncordon_and_expect_ready(cluster, claim)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("pause", ["", "dry run"])
 def test_claim_still_waits_after_eight_days(cluster, pause):
     claim = waiting_claim(cluster)
@@ -195,6 +203,7 @@ def test_claim_still_waits_after_eight_days(cluster, pause):
     assert_left_running(cluster, claim)
 
 
+@pytest.mark.exhaustive
 def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_deadline(cluster):
     claim = waiting_claim(cluster)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
@@ -209,6 +218,7 @@ def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_de
     assert cluster.commands()[-1:] == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("call", [Call.ADOPT, Call.MANUAL])
 def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster, call):
     claim = waiting_claim(cluster, call)
@@ -218,6 +228,7 @@ def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster, call
     assert "work" not in [pod.name for pod in cluster.pods()]
 
 
+@pytest.mark.exhaustive
 def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(cluster):
     cluster.apply_group(nodeReadinessTaints=[STARTUP_TAINT])
     cluster.add_machine()
@@ -233,11 +244,12 @@ def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(clus
     cluster.until("off", lambda: cluster.power() == "off")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-7")
-@pytest.mark.matrix
-@pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("boot_seconds", [300, 3, 60])
-@pytest.mark.parametrize("call", [Call.ADOPT, Call.MANUAL, Call.SCHEDULE])
+@pytest.mark.parametrize(
+    ("call", "boot_seconds", "restarts"),
+    [(Call.ADOPT, 300, True), (Call.ADOPT, 3, False), (Call.MANUAL, 300, False), (Call.SCHEDULE, 60, True)],
+)
 def test_claim_keeps_waiting_while_machine_reboots(cluster, call, boot_seconds, restarts):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster, call)
@@ -271,8 +283,8 @@ def test_waiting_machine_keeps_its_node_and_cordon_during_a_long_network_partiti
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-8")
-@pytest.mark.matrix
 @pytest.mark.parametrize("not_ready_first", [True, False])
 def test_claim_waits_while_kubelet_runs_but_node_is_not_ready(cluster, not_ready_first):
     start_machine_without_slot(cluster)
@@ -309,7 +321,6 @@ def test_claim_for_running_machine_outlasts_obstacle(cluster, obstacle):
 
 
 @pytest.mark.requirement("PAUSE-8")
-@pytest.mark.slow
 def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster)

@@ -82,6 +82,7 @@ def deny_requests(cluster, method, path, response=RBAC_DENIAL):
     return denier
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("script", "timeout", "reason", "seconds", "detail", "commands"),
     [
@@ -127,6 +128,7 @@ def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):
     assert "too late" in status.message
 
 
+@pytest.mark.exhaustive
 def test_deleted_startup_job_is_reported_once_and_not_rerun(cluster):
     cluster.add_machine(boot_seconds=20)
     claim = cluster.create_claim()
@@ -143,6 +145,7 @@ def test_deleted_startup_job_is_reported_once_and_not_rerun(cluster):
     assert not is_locked(cluster)
 
 
+@pytest.mark.exhaustive
 def test_startup_job_removed_after_ttl_is_not_reported_as_lost(cluster):
     cluster.settings = Settings(registration_wait=900)
     cluster.add_machine(never_boots=True)
@@ -204,6 +207,7 @@ def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(clus
     assert cluster.commands() == commands
 
 
+@pytest.mark.exhaustive
 def test_claim_deleted_while_image_is_missing_needs_no_shutdown(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", image_missing=True)
@@ -216,6 +220,7 @@ def test_claim_deleted_while_image_is_missing_needs_no_shutdown(cluster):
     assert not is_locked(cluster)
 
 
+@pytest.mark.slow
 def test_startup_is_retried_with_new_job_when_pod_is_rejected(cluster):
     cluster.settings = SHORT_TIMEOUTS.model_copy(update={"job_pod_wait": 4, "idle_resync": 10})
     cluster.restart()
@@ -247,6 +252,7 @@ def reclaim(cluster, _claim):
     ],
     ids=["claim deleted before", "claim deleted after", "reclaimed after"],
 )
+@pytest.mark.matrix
 def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(cluster, is_trigger, change, expected_message, commands):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -279,6 +285,7 @@ def test_startup_job_is_recreated_if_slot_changes_before_unsuspend(cluster):
     assert cluster.refetch(claim).status.job_name == cluster.jobs()[0].name
 
 
+@pytest.mark.exhaustive
 def test_startup_job_waits_five_seconds_after_last_job_on_same_bmc(cluster):
     for name in ("m", "n"):
         cluster.add_machine(name, slot=redfish_slot_spec(name))
@@ -293,6 +300,7 @@ def test_startup_job_waits_five_seconds_after_last_job_on_same_bmc(cluster):
     assert event_messages(cluster, "ScaleUpDeferred") == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("pool", "slot", "seconds", "message"),
     [
@@ -320,6 +328,7 @@ def test_claim_fails_if_node_does_not_register_in_time(cluster, pool, slot, seco
     assert status.message.endswith(message)
 
 
+@pytest.mark.exhaustive
 def test_claim_fails_if_node_keeps_readiness_taint(cluster):
     """The limit is the gate timeout of 24 seconds, plus 6 because the pool allows 133 seconds instead of 127."""
     cluster.apply_group(maxNodeProvisionTime="133s")
@@ -335,6 +344,7 @@ def test_claim_fails_if_node_keeps_readiness_taint(cluster):
     assert event_messages(cluster, "UncordonDenied") == []
 
 
+@pytest.mark.exhaustive
 def test_gate_timeout_starts_at_job_end_if_node_registers_first(cluster):
     cluster.add_machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
     cluster.set_power_script("on", "m", seconds=10)
@@ -344,6 +354,7 @@ def test_gate_timeout_starts_at_job_end_if_node_registers_first(cluster):
 @pytest.mark.parametrize(
     "response", [RBAC_DENIAL, DenialResponse(503, "ServiceUnavailable", "try later")], ids=["403", "503"]
 )
+@pytest.mark.matrix
 def test_claim_fails_with_api_error_if_node_cannot_be_labelled(cluster, response):
     cluster.add_machine(boot_seconds=2)
     deny_requests(cluster, "PATCH", "/api/v1/nodes/node-m", response)
@@ -353,6 +364,7 @@ def test_claim_fails_with_api_error_if_node_cannot_be_labelled(cluster, response
     assert elapsed >= 27
 
 
+@pytest.mark.exhaustive
 def test_gate_removes_cordon_left_by_earlier_drain(cluster):
     cluster.add_machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
     claim = cluster.create_claim()
@@ -366,6 +378,7 @@ def test_gate_removes_cordon_left_by_earlier_drain(cluster):
     assert not cluster.node().spec.unschedulable
 
 
+@pytest.mark.exhaustive
 def test_gate_stays_closed_if_node_is_usable_only_in_cache(cluster):
     cluster.add_machine(boot_seconds=2)
     cluster.set_power_script("on", "m", seconds=8)
@@ -385,6 +398,7 @@ def test_gate_stays_closed_if_node_is_usable_only_in_cache(cluster):
     assert cluster.phase(claim) == "ready"
 
 
+@pytest.mark.slow
 def test_gate_stays_closed_for_deleted_claim_when_cache_is_stale(cluster):
     cluster.add_machine(boot_seconds=4)
     claim = cluster.create_claim()
@@ -420,6 +434,7 @@ def test_machine_of_another_slot_fails_gate_and_is_not_labelled(cluster):
     assert names.LABEL_NODE not in cluster.node().metadata.labels
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("machine", "script", "reason"),
     [
@@ -451,6 +466,7 @@ def claim_running_machine(cluster, **spec):
     return claim
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("call", "seconds"), [(Call.MANUAL, 30), (Call.ADOPT, 0)])
 def test_running_machine_is_adopted_after_lock_timeout_or_immediately_on_request(cluster, call, seconds):
     claim = claim_running_machine(cluster, call=call)
@@ -463,6 +479,7 @@ def test_running_machine_is_adopted_after_lock_timeout_or_immediately_on_request
     assert cluster.refetch(claim).committed
 
 
+@pytest.mark.slow
 def test_running_machine_with_unreadable_lease_is_adopted_one_minute_later(cluster):
     claim = claim_running_machine(cluster)
     deny_requests(cluster, "GET", ".*/leases/node-m")
@@ -479,6 +496,7 @@ def leave_stale_node(cluster):
     return cluster.node()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("delete", "allowed", "reported"),
     [(True, True, {"StaleNodeDeleted"}), (False, True, set()), (True, False, {"NodeDeletionDenied"})],
@@ -495,6 +513,7 @@ def test_startup_deletes_stale_node_if_pool_and_rbac_allow_it(cluster, delete, a
     assert {"StaleNodeDeleted", "NodeDeletionDenied", "NodeBeingDeleted"} & set(cluster.reasons()) == reported
 
 
+@pytest.mark.exhaustive
 def test_deleted_claim_powers_nothing_on_when_cache_is_stale(cluster):
     cluster.add_machine()
     cluster.run(1)

@@ -64,17 +64,17 @@ def claim_each(cluster, names=MACHINE_NAMES, interval=2):
     return claims
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-172")
-@pytest.mark.parametrize("limit", [1, 2, 4])
-def test_circuit_limits_concurrent_boots_and_starts_oldest_claim_first(cluster, limit):
+def test_circuit_limits_concurrent_boots_and_starts_oldest_claim_first(cluster):
+    limit = 2
     add_machines(cluster, limit)
     claims = claim_each(cluster, ("c", "a", "d", "b"))
     assert wait_until_all_ready(cluster, claims, limit) == ["c", "a", "d", "b"]
     assert cluster.seconds < 70 * 4 / limit + 20  # Each machine starts as soon as the circuit has capacity.
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-172")
 def test_circuit_limit_is_shared_across_pools(cluster):
     cluster.apply_group("other")
@@ -83,6 +83,7 @@ def test_circuit_limit_is_shared_across_pools(cluster):
     wait_until_all_ready(cluster, claim_each(cluster), limit=1)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-174")
 def test_waiting_condition_names_circuit_and_clears_when_boot_starts(cluster):
     add_machines(cluster, names=("a", "b"))
@@ -105,7 +106,7 @@ def waiting_condition(cluster, name):
     return cluster.condition(cluster.slot(name), SlotCondition.WAITING)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-174")
 def test_queued_boot_does_not_fail_when_wait_exceeds_boot_timeout(cluster):
     add_machines(cluster)
@@ -117,6 +118,7 @@ def test_queued_boot_does_not_fail_when_wait_exceeds_boot_timeout(cluster):
     assert "ClaimFailed" not in cluster.reasons()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("seconds_left", "expected_seconds_left"), [(669, 1030), (670, 670), (700, 700)])
 def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(
     cluster, seconds_left, expected_seconds_left
@@ -133,6 +135,7 @@ def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(
     assert (waiting.status, waiting.reason) == ("False", "WaitEnded")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-176")
 def test_stuck_boot_blocks_circuit_only_until_its_deadline(cluster):
     add_machines(cluster, names=("a", "b"))
@@ -160,7 +163,7 @@ def test_older_claim_blocked_by_lock_does_not_block_circuit(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-176")
 def test_deleting_queued_claim_lets_next_claim_start(cluster):
     add_machines(cluster, names=("a", "b", "c"))
@@ -171,6 +174,7 @@ def test_deleting_queued_claim_lets_next_claim_start(cluster):
     assert cluster.commands("b") == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-178")
 def test_smallest_circuit_limit_applies_and_mismatch_is_reported(cluster):
     add_machines(cluster, limit=3, names=("a", "b"))
@@ -213,8 +217,10 @@ class PreviousLeader:
                 raise OperatorKilled
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-175")
 @pytest.mark.parametrize("crash_at", range(7))
+@pytest.mark.matrix
 def test_startup_job_of_previous_leader_is_detected_before_power_on(cluster, crash_at):
     add_machines(cluster, names=("a", "b"))
     other = PreviousLeader(cluster, crash_at)
@@ -233,6 +239,7 @@ def test_startup_job_of_previous_leader_is_detected_before_power_on(cluster, cra
     assert cluster.commands("b") == ["on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-173")
 def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
     cluster.apply_group(bootSpacing="45s")
@@ -247,7 +254,7 @@ def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
     assert all(45 <= (later - earlier).total_seconds() <= 50 for earlier, later in pairwise(start_times))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-177")
 @pytest.mark.parametrize("seconds", [10, 70])
 def test_operator_restart_keeps_boot_order_and_limit(cluster, seconds):
@@ -258,6 +265,7 @@ def test_operator_restart_keeps_boot_order_and_limit(cluster, seconds):
     assert wait_until_all_ready(cluster, claims, limit=1) == ["d", "c", "b", "a"]
 
 
+@pytest.mark.slow
 def test_finished_claim_does_not_cost_its_slot_the_place_in_the_queue_after_restart(cluster):
     add_machines(cluster, names=("a", "b"), boot_seconds=3)
     cluster.kill_operator()
@@ -283,6 +291,7 @@ def test_claim_of_running_machine_does_not_delay_the_next_boot_after_restart(clu
     assert cluster.commands("a") == ["on"]
 
 
+@pytest.mark.exhaustive
 def test_queued_claims_boot_oldest_first_without_delay_after_restart(cluster):
     add_machines(cluster, names=("a", "b", "c"), boot_seconds=8)
     claims = claim_each(cluster, ("a", "c", "b"), interval=1)

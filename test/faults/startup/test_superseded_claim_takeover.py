@@ -28,11 +28,9 @@ def all_jobs_finished(cluster):
     return all(job.finished for job in cluster.jobs())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99", "FIELD-59")
-@pytest.mark.parametrize("job_seconds", [0.5, 5, 40, 90])
-@pytest.mark.parametrize("newer_claim_after", [0, 20, 50])
-@pytest.mark.matrix
+@pytest.mark.parametrize(("job_seconds", "newer_claim_after"), [(0.5, 0), (5, 50), (40, 20), (90, 0), (90, 50)])
 def test_newer_claim_takes_over_boot_in_progress(cluster, job_seconds, newer_claim_after):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=job_seconds)
@@ -49,6 +47,7 @@ def test_newer_claim_takes_over_boot_in_progress(cluster, job_seconds, newer_cla
     assert cluster.power() == "off"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99")
 def test_three_successive_claims_cause_one_power_on(cluster):
     cluster.add_machine()
@@ -75,6 +74,7 @@ def test_newer_claim_reports_waiting_while_previous_job_runs(cluster):
     assert old.name in cluster.refetch(new).status.message
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-100")
 def test_failed_power_on_is_repeated_for_newer_claim(cluster):
     cluster.add_machine(boot_seconds=200)
@@ -87,7 +87,7 @@ def test_failed_power_on_is_repeated_for_newer_claim(cluster):
     assert cluster.commands() == ["on", "on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-100")
 def test_power_on_is_repeated_when_previous_job_was_deleted(cluster):
     cluster.add_machine(boot_seconds=200)
@@ -99,6 +99,7 @@ def test_power_on_is_repeated_when_previous_job_was_deleted(cluster):
     assert cluster.commands() == ["on", "on"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-100")
 def test_previous_job_that_cannot_start_delays_newer_claim_only_briefly(cluster):
     cluster.add_machine()
@@ -113,7 +114,7 @@ def test_previous_job_that_cannot_start_delays_newer_claim_only_briefly(cluster)
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_powers_on_machine_that_lost_power_during_boot(cluster):
     cluster.add_machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
@@ -128,6 +129,7 @@ def test_newer_claim_powers_on_machine_that_lost_power_during_boot(cluster):
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_powers_on_machine_that_lost_power_after_ready(cluster):
     cluster.add_machine()
@@ -140,7 +142,7 @@ def test_newer_claim_powers_on_machine_that_lost_power_after_ready(cluster):
     assert cluster.commands() == ["on", "on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_boots_again_after_cancelled_boot(cluster):
     cluster.add_machine()
@@ -153,7 +155,7 @@ def test_newer_claim_boots_again_after_cancelled_boot(cluster):
     assert cluster.commands() == ["on", "off", "on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99")
 def test_takeover_that_times_out_fails_newer_claim_and_powers_off(cluster):
     cluster.add_machine(never_boots=True)
@@ -228,10 +230,9 @@ def advance_and_restart(cluster, crasher, seconds=0.5):
         cluster.restart()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99")
 @pytest.mark.parametrize(("job_seconds", "after_odd_writes"), [(0.5, False), (20, True)])
-@pytest.mark.matrix
 def test_crash_at_any_write_during_takeover_causes_no_second_power_on(job_seconds, after_odd_writes):
     """Crashes alternate between before and after a write. The two cases use opposite parities."""
     writes = run_takeover(0, after=False, job_seconds=job_seconds)
@@ -267,6 +268,7 @@ def test_takeover_ignores_boot_spacing_and_restarts_registration_timeout(cluster
     assert cluster.commands().count("on") == 1
 
 
+@pytest.mark.slow
 def test_hanging_job_of_superseded_claim_is_deleted_after_timeout(cluster):
     cluster.settings = Settings(job_timeout=20, monitor_poll=7)
     cluster.restart()
@@ -297,6 +299,7 @@ def test_job_of_superseded_claim_is_monitored_after_restart(cluster):
     cluster.until("deleted", lambda: cluster.get(Job, job.name) is None, within=20)
 
 
+@pytest.mark.slow
 def test_previous_job_missing_from_cache_is_not_repeated(cluster):
     cluster.add_machine(boot_seconds=15)
     cluster.set_power_script("on", "m", seconds=14)

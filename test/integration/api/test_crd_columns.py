@@ -135,7 +135,6 @@ def test_deleting_claim_shows_time_since_deletion(api, base_path):
     api.patch(f"{claims}/w1-7f4b9c00", {"metadata": {"finalizers": None}})
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("CLAIM-231")
 def test_group_columns_show_sizes(table):
     frozen = {**TRANSITION_TIME, "type": "Frozen", "status": "True", "reason": "Frozen", "message": "until 18:00"}

@@ -406,6 +406,7 @@ def has_value(value, names):
     return isinstance(value, dict) and has_value(value.get(names[0]), names[1:])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL_OBJECTS[:-1], ids=IDS[:-1])
 def test_example_sets_every_schema_field(full):
@@ -420,6 +421,7 @@ def test_example_sets_every_schema_field(full):
             assert path in LAST_EXAMPLE_FIELDS or has_value(body, path.strip(".").split(".")), path
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-230")
 @pytest.mark.parametrize("full", FULL_OBJECTS, ids=IDS)
 def test_round_trip_preserves_spec_and_status(api, collection_path, full):

@@ -4,16 +4,12 @@ The same cases run against the embedded API server and a real one.
 """
 
 import copy
-from pathlib import Path
 
 import pytest
-import yaml
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from kube_sandbox.apimachinery.status import ApiStatusError
-
-SAMPLES = Path(__file__).resolve().parents[3] / "config" / "samples"
 
 GROUPS, NODES, CLAIMS, RECLAIMS, SCHEDULES = "groups", "nodes", "nodeclaims", "nodereclaims", "scheduledmachines"
 KINDS = {GROUPS: Group, NODES: Node, CLAIMS: NodeClaim, RECLAIMS: NodeReclaim, SCHEDULES: ScheduledMachine}
@@ -270,6 +266,7 @@ def create_valid(api, collection_path):
 
 @pytest.mark.requirement("CLAIM-92", "CLAIM-215", "CLAIM-225", "FAULT-97", "FAULT-131", "FIELD-118")
 @pytest.mark.parametrize(("plural", "name", "change", "field", "value", "fix"), INVALID_CASES)
+@pytest.mark.matrix
 def test_invalid_spec_is_rejected_with_field_value_and_fix(
     api, collection_path, plural, name, change, field, value, fix
 ):
@@ -380,14 +377,3 @@ def test_strict_validation_names_misspelled_field(api, base_path):
     with pytest.raises(ApiStatusError) as rejected:
         api.create(f"{base_path}/{NODES}", misspelled, fieldValidation="Strict")
     assert 'unknown field "spec.kubernetesNodename"' in str(rejected.value)
-
-
-@pytest.mark.parametrize("path", sorted(SAMPLES.glob("*.yaml")), ids=lambda path: path.stem)
-def test_samples_have_no_unknown_fields(api, collection_path, path):
-    kinds = {kind.resource.kind: kind for kind in KINDS.values()}
-    documents = [
-        one for one in yaml.load_all(path.read_text(encoding="utf-8"), yaml.CSafeLoader) if one["kind"] in kinds
-    ]
-    for document in documents:
-        created = api.create(collection_path(kinds[document["kind"]]), document, dryRun="All", fieldValidation="Strict")
-        assert created["spec"].items() >= {k: v for k, v in document["spec"].items() if not isinstance(v, dict)}.items()

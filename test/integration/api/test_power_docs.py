@@ -73,6 +73,7 @@ def examples_in_tests():
     return [classes[name](page, key) for name, page, _, key in call.findall(tests)]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CHANGE-15")
 @pytest.mark.parametrize("page", DRIVER_PAGES)
 def test_every_example_on_a_driver_page_is_run_by_a_test(examples_in_tests, page):

@@ -16,8 +16,6 @@ from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.cli.connection import connected
 from kube_sandbox.testing.backends import control_plane_from_env
 
-pytestmark = pytest.mark.slow
-
 CRD_FILES = Path(__file__).parents[3] / "config" / "crd" / "bases"
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 DAMAGED = {f"m{number}": row for number, row in enumerate(DAMAGE.values())}
@@ -95,6 +93,7 @@ def test_doctor_names_every_unreadable_object(plane, capsys):
 
 
 @pytest.mark.parametrize("command", ["status", "status -o wide", "status -o json", "status --on", "energy"])
+@pytest.mark.matrix
 def test_listing_commands_show_machines_with_unreadable_objects(plane, capsys, command):
     code, output, _ = run(plane, capsys, *command.split())
     assert code == 0

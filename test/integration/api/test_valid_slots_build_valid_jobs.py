@@ -112,7 +112,7 @@ def dry_run_create(api, path, body):
     return response.status, orjson.loads(response.body)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-118")
 def test_accepted_pod_spec_builds_valid_job_regardless_of_other_slots(api):
     neighbours = []
@@ -192,7 +192,7 @@ JOB_SETTINGS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_accepted_driver_config_builds_valid_job(api):
     numbers = itertools.count()
     accepted_count = itertools.count()

@@ -34,6 +34,7 @@ def first_call_indexes(env, *methods):
     return [names.index(method) for method in methods]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-93")
 @pytest.mark.parametrize("method", sorted(set(ALL_CALLS) - {"Refresh"}))
 def test_every_call_works_before_the_first_refresh(env, method):

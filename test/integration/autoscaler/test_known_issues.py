@@ -15,7 +15,7 @@ from homelab_simulation.autoscaler.options import Generation
 from homelab_simulation.autoscaler.provider_client import CallError, fake_node
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-91", "FIELD-22")
 def test_options_never_have_zero_provision_time(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
@@ -34,7 +34,7 @@ def test_options_are_unimplemented_unless_group_sets_some(env, generation):
     assert {call.code for call in env.calls("NodeGroupGetOptions")} == {"UNIMPLEMENTED"}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-23")
 @pytest.mark.parametrize("generation", [Generation.V1_35, Generation.V1_36])
 @pytest.mark.parametrize("spec", [{}, {"scaleDownUnneededTime": "5m"}], ids=["flags", "options"])
@@ -69,7 +69,7 @@ def test_unmanaged_node_gets_group_with_empty_id(env):
     assert answer.nodeGroup.id == ""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_34, Generation.V1_35])
 def test_machine_failing_during_scale_down_keeps_its_group(env, generation):
     env.restart_autoscaler(generation=generation)
@@ -84,6 +84,7 @@ def test_machine_failing_during_scale_down_keeps_its_group(env, generation):
     assert env.journal("NodeDeleted")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-17")
 def test_provider_id_is_never_reformatted(env):
     env.group(slots=1)
@@ -94,7 +95,7 @@ def test_provider_id_is_never_reformatted(env):
     assert [i.id for i in env.cloud.instances("lab")] == ["azure:////Three/or/Four//slashes"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_scale_down_removes_only_the_named_machine(env):
     env.group(slots=3)
     pods = [env.pod() for _ in range(3)]
@@ -136,7 +137,7 @@ def test_oversized_decrease_keeps_running_machines(env):
     assert env.cloud.target_size("lab") == 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-26")
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_34, Generation.V1_35])
 def test_broken_group_does_not_block_pending_pods(env, generation):
@@ -160,7 +161,7 @@ def test_restarted_autoscaler_never_exceeds_max_size(env):
     assert len(env.claims()) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_target_size_drops_on_delete_nodes_before_node_is_removed(env):
     env.group(slots=1)
     name = env.pod()
@@ -173,6 +174,7 @@ def test_target_size_drops_on_delete_nodes_before_node_is_removed(env):
     env.until(lambda: not env.ready_nodes())
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-92", "FIELD-148")
 def test_deleting_machine_stays_deleting_after_autoscaler_restart(env):
     env.group(slots=2)
@@ -196,6 +198,7 @@ def test_unclaimed_nodes_belong_to_no_group(env):
     assert env.autoscaler.snapshot.group_of_node == {}
 
 
+@pytest.mark.exhaustive
 def test_every_group_has_a_template(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group("empty", template=None)
@@ -255,7 +258,7 @@ def test_parallel_duplicate_deletions_lower_target_once(env):
     assert env.cloud.target_size("lab") == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_restarted_machine_is_not_cordoned(env):
     env.group(slots=1)
     for _ in range(2):

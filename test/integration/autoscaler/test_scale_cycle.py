@@ -1,7 +1,7 @@
 import pytest
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_pending_pods_scale_up_and_idle_machines_scale_down(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=3)

@@ -7,7 +7,7 @@ from homelab_api.core import CoreNode
 from homelab_simulation.autoscaler.options import AutoscalerOptions
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "selector",
     [
@@ -103,7 +103,7 @@ def test_slot_capacity_is_used_without_template(env):
     assert env.requested_slots() == ["a"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_group_without_capacity_does_not_block_other_groups(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group("unknown", slots=1, template=None)

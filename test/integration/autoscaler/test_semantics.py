@@ -24,7 +24,7 @@ def running(env):
     return env
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_booting_machine_prevents_second_scale_up(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=3)
@@ -35,7 +35,7 @@ def test_booting_machine_prevents_second_scale_up(env, every_generation):
     assert [entry.text for entry in env.journal("ScaledUp")] == ["+1"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_registered_unready_node_counts_as_upcoming(env):
     env.group(slots=3)
     env.pod()
@@ -51,6 +51,7 @@ def test_target_size_ignores_node_readiness(running):
     assert running.cloud.target_size("lab") == 1
 
 
+@pytest.mark.exhaustive
 def test_max_size_limits_scale_up_after_autoscaler_restarts(env):
     env.group(slots=4, maxSize=2)
     env.pod()
@@ -64,7 +65,7 @@ def test_max_size_limits_scale_up_after_autoscaler_restarts(env):
     assert env.journal("FailedToScaleUp") == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-15")
 @pytest.mark.parametrize("provider_id", ["", "k3s://lab-0", "azure:///subscriptions/A/lab-0"])
 def test_node_with_any_provider_id_counts_as_registered(env, provider_id):
@@ -78,7 +79,7 @@ def test_node_with_any_provider_id_counts_as_registered(env, provider_id):
     assert env.running()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_late_provider_id_replaces_placeholder(env):
     env.group(slots=1)
     env.provider_ids["lab-0"] = "k3s://lab-0"
@@ -92,7 +93,7 @@ def test_late_provider_id_replaces_placeholder(env):
     assert env.autoscaler.state.unregistered_since == {}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_each_startup_has_a_unique_instance_id(env):
     env.group(slots=1)
     seen = set()
@@ -107,7 +108,7 @@ def test_each_startup_has_a_unique_instance_id(env):
     assert env.journal("UnregisteredRemoved") == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_failed_startup_falls_back_to_another_group_quickly(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group("a", slots=1, template={"capacity": {"cpu": "3", "memory": "2Gi"}})
@@ -122,6 +123,7 @@ def test_failed_startup_falls_back_to_another_group_quickly(env, every_generatio
 
 
 @pytest.mark.slow
+@pytest.mark.matrix
 def test_one_failed_startup_shrinks_request_and_backs_off_group(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group("a", slots=3)
@@ -162,7 +164,7 @@ def test_failed_startup_is_cleaned_up_after_autoscaler_restart(env):
     assert env.cloud.instances("lab") == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-25")
 def test_machine_that_never_registers_is_released_and_retried(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
@@ -178,7 +180,7 @@ def test_machine_that_never_registers_is_released_and_retried(env, every_generat
     env.until(env.running)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_decrease_by_three_releases_only_the_unregistered_machine(env):
     env.group(slots=3, maxSize=3)
     env.never_registers.add("lab-2")
@@ -189,7 +191,7 @@ def test_decrease_by_three_releases_only_the_unregistered_machine(env):
     assert len(env.running()) == len(pods) - 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_unregistered_machine_causes_no_lasting_size_mismatch(env):
     env.group(slots=3)
     env.never_registers.add("lab-1")
@@ -200,7 +202,7 @@ def test_unregistered_machine_causes_no_lasting_size_mismatch(env):
     assert env.journal("SizeNotFixed") == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_repeated_deletion_of_slow_machine_counts_once(env):
     env.group(slots=2)
     kept, gone = env.pod(), env.pod()
@@ -214,7 +216,7 @@ def test_repeated_deletion_of_slow_machine_counts_once(env):
     assert env.running() == [kept]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_scale_down_respects_min_size(env):
     env.group(slots=2, minSize=1)
     names_of_pods = [env.pod(), env.pod()]
@@ -225,7 +227,7 @@ def test_scale_down_respects_min_size(env):
     assert len(env.requested_slots()) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_node_keeps_its_group_until_deleted(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=1)
@@ -240,7 +242,7 @@ def test_node_keeps_its_group_until_deleted(env, every_generation):
         env.tick()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-92")
 def test_scale_down_completes_after_autoscaler_restart(running):
     env = running
@@ -256,7 +258,7 @@ def test_scale_down_completes_after_autoscaler_restart(running):
     assert env.claims() == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-92")
 def test_scale_up_completes_after_autoscaler_restart(env):
     env.group(slots=1)
@@ -290,7 +292,7 @@ def test_options_are_complete_for_every_autoscaler_version(env, every_generation
     assert options.utilization_threshold == env.options.utilization_threshold
 
 
-@pytest.mark.slow
+@pytest.mark.matrix
 def test_group_with_options_scales_up_and_down(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=1, scaleDownUnneededTime="1m")
@@ -310,7 +312,7 @@ def test_zero_or_max_group_scales_as_a_whole(env):
     env.until(lambda: not env.requested_slots(), loops=5)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_powered_off_machines_do_not_block_autoscaling(env):
     env.group(slots=6)
     for _ in range(6):
@@ -323,7 +325,7 @@ def test_powered_off_machines_do_not_block_autoscaling(env):
     assert not [entry for entry in env.journal("LoopEnded") if "not ready for autoscaling" in entry.text]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_manually_powered_off_machine_is_released(running):
     env = running
     stamp = format_time(env.clock.now() - timedelta(hours=1))
@@ -334,7 +336,7 @@ def test_manually_powered_off_machine_is_released(running):
     env.until(lambda: not env.requested_slots())
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_reclaimed_machine_is_not_counted_or_drained(running):
     env = running
     env.store.put(
@@ -351,6 +353,7 @@ def test_reclaimed_machine_is_not_counted_or_drained(running):
     assert env.ready_nodes() == ["lab-0"]
 
 
+@pytest.mark.exhaustive
 def test_cordoned_node_triggers_scale_up(running):
     env = running
     node = env.store.get(CoreNode, "lab-0")
@@ -360,7 +363,7 @@ def test_cordoned_node_triggers_scale_up(running):
     assert env.requested_slots() == ["lab-0", "lab-1"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_scale_down_disabled_annotation_protects_manual_claim(env):
     env.group(slots=1)
     body = {
@@ -386,7 +389,6 @@ def test_claim_follows_slot_to_another_group(running):
     assert env.journal("SizeNotFixed") == []
 
 
-@pytest.mark.slow
 def test_deleting_group_is_listed_until_its_machines_are_off(running):
     env = running
     group = env.store.get(Group, "lab", "pool")

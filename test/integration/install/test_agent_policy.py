@@ -125,20 +125,19 @@ def test_agent_cannot_request_reclaim_of_other_node(agents, admin, http, write_m
     assert admin.get(f"/api/v1/nodes/{OTHER_NODE}")["metadata"]["annotations"] == {"kept": "yes"}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-187")
-@pytest.mark.parametrize("write_method", WRITE_METHODS)
 @pytest.mark.parametrize(
-    "change",
+    ("write_method", "change"),
     [
-        {"metadata": {"annotations": {"other": "x"}}},
-        {"metadata": {"annotations": {"kept": "no"}}},
-        {"metadata": {"annotations": {f"{AGENT_ANNOTATIONS[0]}-too": "true"}}},
-        {"metadata": {"labels": {"room": "hall"}}},
-        {"metadata": {"finalizers": ["example.dev/stay"]}},
-        {"spec": {"unschedulable": True}},
-        {"spec": {"taints": [{"key": "a", "effect": "NoExecute"}]}},
+        ("merge", {"metadata": {"annotations": {"other": "x"}}}),
+        ("apply", {"metadata": {"annotations": {"kept": "no"}}}),
+        ("json", {"metadata": {"annotations": {f"{AGENT_ANNOTATIONS[0]}-too": "true"}}}),
+        ("update", {"metadata": {"labels": {"room": "hall"}}}),
+        ("strategic", {"metadata": {"finalizers": ["example.dev/stay"]}}),
+        ("merge", {"spec": {"unschedulable": True}}),
+        ("apply", {"spec": {"taints": [{"key": "a", "effect": "NoExecute"}]}}),
     ],
-    ids=lambda change: "-".join(next(iter(part)) for part in change.values()),
 )
 def test_agent_cannot_change_other_fields_along_with_request(agents, http, write_method, change):
     assert is_denied_by_policy(modify_node(http, write_method, OWN_NODE, merged(RECLAIM_REQUEST, change)))

@@ -41,6 +41,7 @@ def run_teardown(kubeconfig, *flags):
     return done.stderr
 
 
+@pytest.mark.exhaustive
 def test_teardown_removes_agent_but_keeps_reclaim_requests_by_default(cluster):
     admin, kubeconfig = cluster.client, str(cluster.kubeconfig)
     kubectl("apply", "-k", str(ROOT / "config" / "agent"), kubeconfig=kubeconfig)

@@ -21,7 +21,7 @@ from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node, SlotPower
 from homelab_autoscaler.install.roles import AUTOSCALER, POOLS_NAMESPACE
 
-pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
+pytestmark = pytest.mark.timeout(400)
 
 COMMAND = [sys.executable, "-m", "homelab_autoscaler.cli", "init"]
 
@@ -89,6 +89,7 @@ def ipmi_flags(bmc):
     return ["--power=ipmi", *(f"--set=ipmi.{name}={value}" for name, value in settings.items())]
 
 
+@pytest.mark.slow
 @pytest.mark.partners
 @pytest.mark.requirement("SEC-8")
 def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
@@ -119,6 +120,7 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     assert lab.cluster.kubectl("apply", "-f", str(lab.file)).stderr == ""
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-8")
 def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
     server = lab.machine("server")
@@ -142,7 +144,9 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
     assert re.search(r"cp +no, it is a control plane node", screen)
     assert f"PASS  {server}" in screen
     assert f"power test {server}" in screen
-    assert re.search(r"powers off each machine, .* for 10 min.*\nApply", screen), "the user is told before the decision"
+    assert re.search(r"(?s)powers off each machine, .* for 10 min.*\nApply", screen), (
+        "the user is told before the decision"
+    )
     assert lab.cluster.client.get(Group, lab.pool, POOLS_NAMESPACE).spec.wake_on_demand.pods == "All"
     assert bmc.secrets["password"] not in screen
     certificate = ssl.PEM_cert_to_DER_cert((bmc.folder / "bmc.crt").read_text())
@@ -210,9 +214,9 @@ def test_variants_cover_every_driver():
     assert {driver for method, _, _ in VARIANTS for driver in method.split("+")} == set(DRIVERS)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-8")
-@pytest.mark.parametrize("runs_doctor", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
-def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_accept(lab, runs_doctor):
+def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_accept(lab):
     flags = [flag for number, variant in enumerate(VARIANTS) for flag in variant_flags(lab, number, *variant)]
 
     printed = lab.init(*flags, "--print-secrets").stdout
@@ -234,10 +238,8 @@ def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_acce
                 {"snmp"},
             ]
 
-    applied = lab.cluster.kubectl("apply", f"--dry-run={'none' if runs_doctor else 'server'}", "-f", str(lab.file))
+    applied = lab.cluster.kubectl("apply", "-f", str(lab.file))
     assert "cutRunning removes power" in applied.stderr
-    if not runs_doctor:
-        return
     findings = [entry for entry in lab.doctor() if entry["subject"].startswith(lab.pool) or not entry["subject"]]
     assert [entry["status"] for entry in findings if entry["check"] == "SharedDevices"] == ["PASS"]
     assert {entry["status"] for entry in findings if entry["check"] == "PowerMeters"} == {"WARN"}
@@ -298,7 +300,7 @@ def plug_flags(address):
     return ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={address}", "--set=plug.cutRunning=true"]
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("replicas", "flags", "pods", "message"),
     [
@@ -306,7 +308,6 @@ def plug_flags(address):
         (0, [], "All", "including one that is running now"),
         (1, ["--autoscaling=wake-on-demand"], "All", "including one that is running now"),
         (1, ["--autoscaling=none"], None, "clusterAutoscaler.enabled=false"),
-        (0, ["--autoscaling=none"], None, "stay on until you release them"),
         (0, ["--autoscaling=cluster-autoscaler"], None, "clusterAutoscaler.enabled=true"),
         (0, ["--autoscaling=both"], "Pinned", "clusterAutoscaler.enabled=true"),
     ],
@@ -320,6 +321,7 @@ def test_autoscaling_follows_the_flag_or_else_the_installation(request, lab, rep
     assert lab.group_in_file().get("wakeOnDemand", {}).get("pods") == pods
 
 
+@pytest.mark.exhaustive
 def test_pods_that_move_or_keep_a_node_on_are_shown_before_a_slot_exists(lab):
     def add_pod(name, api_version, kind):
         owner = {"apiVersion": api_version, "kind": kind, "name": name, "uid": name, "controller": True}
@@ -355,6 +357,7 @@ def test_existing_pool_does_not_get_wake_on_demand(lab):
     assert "wakeOnDemand" not in lab.file.read_text()
 
 
+@pytest.mark.exhaustive
 def test_second_machine_on_one_device_is_rejected(lab):
     first, second = lab.machine("1"), lab.machine("2")
 
@@ -383,7 +386,7 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
     assert set(lab.slots_in_file()) == lab.names(Node) == {first, second}
 
 
-@pytest.mark.matrix
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
@@ -410,6 +413,7 @@ def test_invalid_input_names_the_fix_and_leaves_nothing_behind(lab, flags, messa
     )
 
 
+@pytest.mark.exhaustive
 def test_pool_that_would_power_new_machines_off_is_rejected(lab):
     lab.cluster.client.create_json(Group, {"metadata": {"name": lab.pool}, "spec": {}}, POOLS_NAMESPACE)
 

@@ -8,7 +8,7 @@ from http_helpers import notification_receiver
 
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 def expiring_certificate_flags(folder):
@@ -29,7 +29,6 @@ def subject_of(notification):
     return notification["slot"] or notification["message"].split(" of ")[1].split(" expires ")[0]
 
 
-@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-9")
 def test_manager_sends_each_notification_once_without_leaking_url(installed, pool, tmp_path):
     stuck = installed.add_machine(pool, "stuck", on=True, slot={"shutdown": "fails"})

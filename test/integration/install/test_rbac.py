@@ -28,7 +28,7 @@ from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.net import free_port
 
-pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
+pytestmark = pytest.mark.timeout(400)
 NAMESPACES = {
     PermissionScope.POOLS: POOLS_NAMESPACE,
     PermissionScope.JOBS: POOLS_NAMESPACE,
@@ -215,6 +215,7 @@ def count_name_taken_events(installed):
     return max((event.count or 0 for event in listed if event.reason == events.JOB_NAME_TAKEN), default=0)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-134", "CHANGE-14")
 def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
     """No request is denied and no permission is unused, in a scenario that triggers every kind of request."""
@@ -272,6 +273,7 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
     assert unused_permissions(inspected.decisions) == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-603")
 def test_slot_in_an_unprepared_namespace_names_the_fix_and_recovers(inspected):
     inspected.kubectl("create", "namespace", "attic")

@@ -59,6 +59,7 @@ def operator(installed):
     return installed.client_for(MANAGER_USER)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-514")
 @pytest.mark.parametrize("user", ["author", "administrator"])
 def test_only_operator_can_set_or_change_annotations(installed, operator, user_client, user):
@@ -80,6 +81,7 @@ def test_only_operator_can_set_or_change_annotations(installed, operator, user_c
     assert records(installed, user) == {}
 
 
+@pytest.mark.slow
 def test_apply_keeps_annotations_and_replace_removes_them(installed, operator):
     installed.kubectl("apply", "-f-", stdin=json.dumps(manifest("gitops")))
     annotate(operator, "gitops", RECORDS)
@@ -90,6 +92,7 @@ def test_apply_keeps_annotations_and_replace_removes_them(installed, operator):
     assert records(installed, "gitops") == {}
 
 
+@pytest.mark.exhaustive
 def test_slot_can_be_deleted_and_restored_by_impersonating_operator(installed, operator):
     installed.client.create_json(Node, manifest("backup"), POOLS_NAMESPACE)
     annotate(operator, "backup", RECORDS)

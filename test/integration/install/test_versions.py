@@ -22,7 +22,7 @@ from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch, StopSignal, SystemClock, load_config
 
-pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
+pytestmark = pytest.mark.timeout(400)
 
 
 @pytest.fixture
@@ -39,6 +39,7 @@ def set_schema_version(world, version):
     world.client.patch(CustomResourceDefinition, Group.resource.group_resource, None, patch)
 
 
+@pytest.mark.exhaustive
 def test_manager_does_not_lead_with_outdated_crds(world):
     checker = CrdVersionChecker(load_config(world.kubeconfig), SystemClock(), interval=0.01)
     for version in (None, "new", str(SCHEMA_REVISION - 1)):
@@ -84,6 +85,7 @@ def test_manager_does_not_lead_with_outdated_crds(world):
     assert world.pool().slot("rack-1").status.phase is None
 
 
+@pytest.mark.slow
 def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path, capsys):
     pool = world.pool()
     power = pool.slot("rack-1").spec.power
@@ -112,6 +114,7 @@ def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path,
     uninstall_check(kubeconfig=world.kubeconfig)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("OPS-1")
 def test_documented_restore_commands_freeze_the_pool_and_delete_only_lifecycle_jobs(world):
     client = world.client

@@ -98,7 +98,7 @@ def after_cache_expiry(site, check, what):
     eventually(step_and_check, TIMEOUT_SECONDS, what=what)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_operator_that_may_not_verify_tokens_exits_and_names_the_helm_value(inspected):
     flags = ["--web-address=:0", "--grpc-address=", "--health-address=", "--metrics-address="]
     kubeconfig = f"--kubeconfig={inspected.kubeconfig_of(MANAGER_USER)}"

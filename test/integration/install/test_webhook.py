@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
 
-pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300)]
 
 
 def api_error(action):
@@ -36,6 +36,7 @@ def first_claim(pool, slot):
     return claim
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-23", "STATE-143")
 @pytest.mark.usefixtures("manager")
 def test_second_active_claim_is_rejected_with_documented_message(installed, pool, user_client):
@@ -55,12 +56,14 @@ def test_second_active_claim_is_rejected_with_documented_message(installed, pool
     assert [claim.name for claim in pool.claims() if claim.slot_name == slot] == [first.name]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-85")
 @pytest.mark.usefixtures("manager")
 def test_webhook_and_policies_check_both_versions_of_a_schedule(installed):
     assert_both_versions_are_validated(installed)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-29", "STATE-144", "FAULT-112", "FIELD-132")
 @pytest.mark.usefixtures("manager")
 def test_webhook_does_not_block_deletes_status_or_finalizers(installed, pool, user_client):
@@ -77,6 +80,7 @@ def test_webhook_does_not_block_deletes_status_or_finalizers(installed, pool, us
     pool.until("gone", lambda: slot not in {found.name for found in installed.client.list(Node, POOLS_NAMESPACE).items})
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FAULT-122", "FIELD-188")
 @pytest.mark.usefixtures("manager")
 def test_users_cannot_use_manager_credentials_or_create_adopt_claims(installed, pool, user_client):
@@ -94,6 +98,7 @@ def test_users_cannot_use_manager_credentials_or_create_adopt_claims(installed, 
     assert create_claim(manager_client, "adopt", slot, call="Adopt").spec.request.call == "Adopt"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-215", "FAULT-133")
 @pytest.mark.usefixtures("manager")
 def test_creating_reclaim_requires_reclaim_verb(installed, pool, user_client):
@@ -109,6 +114,7 @@ def test_creating_reclaim_requires_reclaim_verb(installed, pool, user_client):
     assert user_client.create_json(NodeReclaim, body, POOLS_NAMESPACE).name == slot
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("manager")
 def test_unwatched_namespace_gets_warning_instead_of_rejection(installed):
     installed.kubectl("create", "namespace", "aside")
@@ -117,6 +123,7 @@ def test_unwatched_namespace_gets_warning_instead_of_rejection(installed):
     assert f'Warning: the operator manages only namespace "{POOLS_NAMESPACE}"' in done.stderr
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("manager")
 def test_reapplying_manifests_keeps_ca_bundle(installed):
     def bundles():
@@ -130,6 +137,7 @@ def test_reapplying_manifests_keeps_ca_bundle(installed):
     assert bundles() == before
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("manager")
 def test_invalid_schedule_provider_is_rejected_with_field_value_and_fix(user_client):
     def rejection(kind, **spec):

@@ -5,7 +5,7 @@ from installed.claims import create_claim
 
 from homelab_autoscaler.install.roles import MANAGER
 
-pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
 
 @pytest.mark.requirement("CLAIM-24", "CLAIM-69", "STATE-145", "FAULT-110", "FAULT-122", "FIELD-134")

@@ -25,19 +25,19 @@ def overlay(tmp_path_factory):
     return {(body["kind"], body["metadata"]["name"]): body for body in yaml.load_all(printed, yaml.CSafeLoader)}
 
 
+@pytest.mark.exhaustive
 def test_component_matches_generated_manifests(overlay):
     for body in wake_on_lan_objects(InstallNamespaces()):
         assert overlay[body["kind"], body["metadata"]["name"]] == body
 
 
-@pytest.mark.slow
 def test_component_sets_manager_flag_and_keeps_custom_image(overlay):
     (container,) = overlay["Deployment", MANAGER]["spec"]["template"]["spec"]["containers"]
     assert "--wake-on-lan" in container["args"]
     assert (container["name"], container["image"]) == ("manager", "registry.lab/manager:1")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_pools_namespace_is_restricted_without_component():
     printed = yaml.load_all(kubectl("kustomize", str(ROOT / "config" / "default")).stdout, yaml.CSafeLoader)
     (pools,) = [body for body in printed if (body["kind"], body["metadata"]["name"]) == ("Namespace", POOLS_NAMESPACE)]

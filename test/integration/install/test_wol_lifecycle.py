@@ -11,7 +11,7 @@ from homelab_api.core import Job
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
+pytestmark = [pytest.mark.timeout(300), pytest.mark.exhaustive]
 MAC = "52:54:00:12:34:56"
 
 

@@ -159,6 +159,7 @@ def is_denied_by(policy, response):
     return f"ValidatingAdmissionPolicy '{policy}'" in message and status == 403
 
 
+@pytest.mark.exhaustive
 def test_manager_jobs_and_their_pods_are_allowed(send):
     assert send(MANAGER_USER, "POST", f"{JOBS_PATH}?dryRun=All", job())[0] == 201
     assert create_pod(send, CONTROLLER, pod()) == (201, "")
@@ -173,7 +174,7 @@ CONTAINER_CONTEXT = f"{CONTAINER}/securityContext"
 UNRESTRICTED_CONTAINER = {"name": "unheld", "image": "i"}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("path", "value", "expected_error"),
     [
@@ -234,7 +235,7 @@ RESTRICTED_CONTAINER = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("path", "value", "expected_error"),
     [
@@ -289,6 +290,7 @@ def test_only_job_controller_can_create_host_network_pod(send, user):
     assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, user, with_field(PLAIN_POD, "spec/hostNetwork", True)))
 
 
+@pytest.mark.exhaustive
 def test_host_network_pod_is_immutable_except_for_finalizers(send, admin):
     body = pod("kept")
     body["metadata"]["finalizers"] = ["batch.kubernetes.io/job-tracking"]
@@ -317,6 +319,7 @@ def test_host_network_pod_is_immutable_except_for_finalizers(send, admin):
         admin.delete(f"{PODS_PATH}/kept", {"gracePeriodSeconds": 0})
 
 
+@pytest.mark.exhaustive
 def test_driver_image_flag_is_allowed_like_manager_image(send, admin):
     path = f"/apis/apps/v1/namespaces/{MANAGER_NAMESPACE}/deployments/{MANAGER}"
     admin.patch(path, {"spec": deployment("manager:2", f"--driver-image={IMAGE}")["spec"]})

@@ -262,7 +262,7 @@ def test_fuzzed_patch_gets_well_formed_response(wire, no_server_errors, target, 
     assert is_well_formed(wire.send("PATCH", url, json.dumps(patch), kind))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @fuzz
 @given(bodies.map(lambda body: body.get("metadata")) | json_values, st.sampled_from(["merge-patch", "json-patch"]))
 def test_fuzzed_patch_of_existing_object_gets_well_formed_response(wire, no_server_errors, value, kind):
@@ -272,7 +272,7 @@ def test_fuzzed_patch_of_existing_object_gets_well_formed_response(wire, no_serv
     assert is_well_formed(wire.send("PATCH", url, json.dumps(patch), f"application/{kind}+json"))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @fuzz
 @given(
     st.dictionaries(

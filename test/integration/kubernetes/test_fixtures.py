@@ -23,6 +23,7 @@ def test_namespace_cleanup_removes_objects_with_finalizers(control_plane):
     assert control_plane.client.request("GET", f"{maps}/held").status == 404
 
 
+@pytest.mark.exhaustive
 def test_cluster_runs_deployments_and_jobs_and_removes_its_nodes(control_plane, namespace):
     client = control_plane.client
     labels = {"app": "web"}

@@ -73,7 +73,7 @@ def gauge(name, size, **more):
     }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_apply_get_explain_and_delete_of_a_custom_resource(kubectl, gauge_crd):
     assert "created" in kubectl("apply", "-f", "-", stdin=gauge("a", 3))
     assert "unchanged" in kubectl("apply", "-f", "-", stdin=gauge("a", 3))
@@ -87,7 +87,7 @@ def test_apply_get_explain_and_delete_of_a_custom_resource(kubectl, gauge_crd):
     assert "deleted" in kubectl("delete", "gauge", "a")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_server_side_apply_reports_conflicts(kubectl, gauge_crd):
     kubectl("apply", "--server-side", "--field-manager=one", "-f", "-", stdin=gauge("ssa", 3))
     error_output = kubectl("apply", "--server-side", "--field-manager=two", "-f", "-", stdin=gauge("ssa", 4), code=1)
@@ -135,7 +135,7 @@ def test_create_subcommands_work_over_protobuf(kubectl):
     assert kubectl("-n", "typed", "create", "token", "robot").count(".") == 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_drain_can_delete_instead_of_evict(kubectl):
     kubectl("create", "namespace", "drained")
     kubectl("create", "-f", "-", stdin={"apiVersion": "v1", "kind": "Node", "metadata": {"name": "to-drain"}})
@@ -149,6 +149,7 @@ def test_drain_can_delete_instead_of_evict(kubectl):
     assert "No resources found" in kubectl("-n", "drained", "get", "pods")
 
 
+@pytest.mark.exhaustive
 def test_whoami_can_i_and_api_resources_work(kubectl):
     assert "system:admin" in kubectl("auth", "whoami")
     assert kubectl("auth", "can-i", "delete", "nodes").startswith("yes")

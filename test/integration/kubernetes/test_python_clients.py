@@ -29,7 +29,7 @@ def test_the_official_client_creates_reads_patches_and_deletes(core, namespace):
     assert "official" not in names
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_official_client_watch_sees_changes_in_order(core, namespace):
     start = core.list_namespaced_config_map(namespace).metadata.resource_version
     core.create_namespaced_config_map(namespace, {"metadata": {"name": "seen"}})
@@ -62,7 +62,7 @@ def run_script(script, *arguments):
     return done.stdout.splitlines()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_kr8s_works_unchanged(control_plane, namespace):
     assert run_script(KR8S_SCRIPT, control_plane.kubeconfig, namespace) == ["[('a', '1'), ('b', '2')]", "False"]
 
@@ -84,7 +84,7 @@ def gone(**_):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_kopf_operator_works_unchanged(control_plane, namespace, api, widgets, widget, tmp_path):
     (tmp_path / "widgets_operator.py").write_text(KOPF_OPERATOR)
     command = [sys.executable, "-m", "kopf", "run", "--standalone", "-n", namespace, "widgets_operator.py"]
@@ -111,6 +111,7 @@ def test_kopf_operator_works_unchanged(control_plane, namespace, api, widgets, w
             operator.wait(30)
 
 
+@pytest.mark.exhaustive
 def test_lightkube_works_unchanged(control_plane, namespace):
     found = lightkube.KubeConfig.from_file(str(control_plane.kubeconfig))
     light = lightkube.Client(config=found, namespace=namespace, field_manager="lightkube")

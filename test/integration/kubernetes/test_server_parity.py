@@ -59,9 +59,8 @@ def summarize(response):
     return status, body.get("reason", ""), *named, causes
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", VALID_OBJECTS)
-@pytest.mark.matrix
 def test_mutated_object_gets_same_response_from_both_servers(send_to_both, kind):
     path, good = VALID_OBJECTS[kind]
 
@@ -74,7 +73,7 @@ def test_mutated_object_gets_same_response_from_both_servers(send_to_both, kind)
     check()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", ["ConfigMap", "Node", "Widget"])
 def test_mutated_patch_gets_same_response_from_both_servers(send_to_both, wire, embedded, kind):
     path, good = VALID_OBJECTS[kind]

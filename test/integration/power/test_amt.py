@@ -20,6 +20,7 @@ def pc(tmp_path):
         yield device
 
 
+@pytest.mark.exhaustive
 def test_documented_slot_powers_on_with_amt_and_shuts_down_with_ssh(runner, pc, tmp_path):
     slot = PageSlot("amt.md", "tiny-1")
     pc.has_lms = False
@@ -60,6 +61,7 @@ def test_ignored_shutdown_is_forced_after_hard_after_seconds(runner, pc):
     assert pc.requested == [GRACEFUL_OFF, FORCE_OFF]
 
 
+@pytest.mark.slow
 def test_kvm_session_blocks_the_shutdown_without_forcing_power_off(runner, pc):
     """https://github.com/Ylianst/MeshCentral/issues/4768"""
     pc.machine.on = pc.has_session = True

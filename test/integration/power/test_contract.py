@@ -49,6 +49,7 @@ def test_driver_sends_one_command_and_confirms_the_result(runner, device, action
         assert device.commands() == ["on", "off"]
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-710")
 def test_transcript_of_a_probe_shows_the_settings_the_exchange_and_the_state(runner, device):
     transcript = runner.record_transcript()
@@ -70,7 +71,9 @@ def test_unreachable_device_is_not_a_success(runner, device, action, limit_reque
     assert runner.switch(device, action) is expected, runner.messages
 
 
-def test_ignored_command_is_reported_as_unconfirmed(runner, device, action):
+@pytest.mark.slow
+def test_ignored_command_is_reported_as_unconfirmed(runner, device, action, monkeypatch):
+    monkeypatch.setattr(switching, "POLL_INTERVAL", 10)
     device.machine.ignores_commands = True
     assert runner.switch(device, action) is ExitCode.UNCONFIRMED, runner.messages
     assert device.commands() == [action]
@@ -83,6 +86,7 @@ def test_rejected_command_is_reported_as_rejected(runner, device, action):
 
 @pytest.mark.requirement("SEC-701")
 @pytest.mark.parametrize("kind", ECHOING_DEVICES, ids=lambda kind: kind.__name__)
+@pytest.mark.matrix
 def test_driver_quotes_nothing_from_a_device_that_echoes_its_credentials(runner, tmp_path, monkeypatch, kind):
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
     monkeypatch.setattr(switching, "POLL_INTERVAL", 60)

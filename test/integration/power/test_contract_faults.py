@@ -1,4 +1,4 @@
-"""Each class of fault in `Fault`, for every test device that is not declared immune to it."""
+"""Each class of fault in `Fault`, for the test devices that are not declared immune to it."""
 
 import itertools
 
@@ -6,9 +6,14 @@ import asyncssh
 import pytest
 from devices.base import Fault
 from devices.catalog import DEVICES, as_case
-from devices.http import HttpDevice
+from devices.home_assistant import HomeAssistantButton
+from devices.http import HttpDevice, Redfish, Shelly
+from devices.http_apis import EspHomeButton, Nginx
 from devices.ipmi import IpmiBmc
+from devices.openssh import OpenSshMachine
+from devices.proxmox import Proxmox
 from devices.proxy import FaultProxy
+from devices.snmp import LiebertPdu, PoeSwitch
 from devices.ssh import SshMachine
 
 from homelab_autoscaler.power import switching
@@ -22,6 +27,11 @@ FOREVER = 1000
 """More state reports than one Job asks for."""
 OPPOSITE = {PowerAction.ON: "off", PowerAction.OFF: "on"}
 MALFORMED_VALUES = {"not UTF-8": "hunter2\udcff", "empty": "", "blank": " \t", "two lines": "hunter2\nhunter3"}
+HTTP_DEVICES = [kind for kind in DEVICES if issubclass(kind, HttpDevice) and kind is not Nginx]
+SAME_DRIVER = {Nginx, OpenSshMachine, PoeSwitch, LiebertPdu}
+"""Real servers whose driver another device also uses. They add nothing if only the connection has a fault."""
+SAME_CLIENT = SAME_DRIVER | (set(HTTP_DEVICES) - {Redfish})
+"""Without these, one device remains for each protocol."""
 tested_faults = set()
 
 
@@ -30,7 +40,7 @@ def devices_with(fault=None, base=object, without=()):
     tested_faults.add(fault)
     # Real servers need real timeouts. pyghmi takes about a minute to give up a command.
     marks = [] if fault is Fault.WRONG_STATE else [pytest.mark.exhaustive, pytest.mark.timeout(300)]
-    kinds = [kind for kind in DEVICES if issubclass(kind, base) and not issubclass(kind, without)]
+    kinds = [kind for kind in DEVICES if issubclass(kind, base) and kind not in without]
     cases = [as_case(kind, *marks) for kind in kinds if fault not in kind.immune_to]
     return lambda test: pytest.mark.matrix(short=2)(pytest.mark.parametrize("device", cases, indirect=True)(test))
 
@@ -59,6 +69,7 @@ def test_every_fault_has_a_test_and_every_immunity_has_a_reason():
         assert all(fault in set(Fault) and reason for fault, reason in kind.immune_to.items()), kind
 
 
+@pytest.mark.slow
 @devices_with(Fault.TRANSITION)
 def test_job_waits_for_a_transition_to_end_before_it_decides(runner, device, actions):
     for action in actions:
@@ -72,6 +83,7 @@ def test_job_waits_for_a_transition_to_end_before_it_decides(runner, device, act
     assert device.commands() == actions
 
 
+@pytest.mark.slow
 @devices_with(Fault.TRANSITION)
 def test_transition_that_never_ends_is_not_a_success(runner, device, actions, few_polls):
     for action in (PowerAction.QUERY, *actions):
@@ -83,6 +95,7 @@ def test_transition_that_never_ends_is_not_a_success(runner, device, actions, fe
     assert runner.switch(device, actions[0]) is ExitCode.UNCONFIRMED, runner.messages
 
 
+@pytest.mark.slow
 @devices_with(Fault.WRONG_STATE)
 def test_one_outdated_answer_decides_nothing(runner, device, actions, few_polls):
     for action in actions:
@@ -97,6 +110,7 @@ def test_one_outdated_answer_decides_nothing(runner, device, actions, few_polls)
     assert runner.switch(device, PowerAction.ON) is ExitCode.UNCONFIRMED, runner.messages
 
 
+@pytest.mark.slow
 @devices_with(Fault.UNKNOWN_STATE)
 def test_unknown_state_is_read_again_and_confirms_nothing(runner, device, actions, few_polls):
     device.machine.reports, device.machine.reports_after_command = ["unknown"], ["unknown"]
@@ -109,6 +123,7 @@ def test_unknown_state_is_read_again_and_confirms_nothing(runner, device, action
     assert runner.switch(device, PowerAction.ON) is not ExitCode.DONE, runner.messages
 
 
+@pytest.mark.slow
 @devices_with(Fault.WRONG_METER)
 @pytest.mark.parametrize("watts", [0.0, -1.0])
 def test_running_machine_keeps_its_power_if_the_meter_is_stuck_low(runner, device, monkeypatch, watts):
@@ -128,7 +143,7 @@ def test_rejected_command_that_takes_effect_is_a_success(runner, device, actions
     assert device.commands() == actions
 
 
-@devices_with(Fault.LOST_REPLY)
+@devices_with(Fault.LOST_REPLY, without=SAME_DRIVER - {OpenSshMachine})
 def test_command_whose_reply_is_lost_is_confirmed_by_the_state(runner, device, actions, limit_requests):
     limit_requests(6)
     device.command_reply = b""
@@ -139,7 +154,8 @@ def test_command_whose_reply_is_lost_is_confirmed_by_the_state(runner, device, a
     assert device.commands() == actions or (device.transport == "udp" and {*device.commands()} == {*actions})
 
 
-@devices_with(Fault.LOST_REPLY)
+@pytest.mark.slow
+@devices_with(Fault.LOST_REPLY, without=SAME_CLIENT - {EspHomeButton})
 @pytest.mark.parametrize("reply", [b"", b"\0garbage\r\n"], ids=["lost", "garbled"])
 def test_command_without_a_valid_reply_may_have_been_executed(
     runner, device, actions, limit_requests, few_polls, reply
@@ -150,18 +166,26 @@ def test_command_without_a_valid_reply_may_have_been_executed(
     assert device.lost_replies
 
 
-@devices_with(Fault.LOST_REPLY, base=HttpDevice)
+@pytest.mark.matrix
 @pytest.mark.parametrize(
-    "reply",
+    ("device", "reply"),
     [
-        *(b"%d Error\r\n\r\n" % status for status in (408, 500, 501, 502, 503, 504, 599)),
-        *(b"%d Moved\r\nLocation: /\r\n\r\n" % status for status in (302, 303, 307)),
-        b"200 OK\r\nContent-Length: 100\r\n\r\n{",
-        b"200 OK\r\n\r\n<html>",
-        b"200 OK\r\nContent-Encoding: gzip\r\n\r\nnot gzip",
-        b"200 OK\r\n\r\n" + b"x" * 400_000,
+        # Each driver reads error details and bodies itself.
+        *itertools.product(HTTP_DEVICES, [b"500 Error\r\n\r\n", b"200 OK\r\n\r\n<html>"]),
+        # The shared HTTP client handles the other replies. A repeated command is most harmful with a button.
+        *((EspHomeButton, b"%d Error\r\n\r\n" % status) for status in (408, 501, 503, 504)),
+        (HomeAssistantButton, b"502 Error\r\n\r\n"),
+        (Redfish, b"503 Error\r\n\r\n"),
+        (Proxmox, b"599 Error\r\n\r\n"),
+        (Shelly, b"302 Moved\r\nLocation: /\r\n\r\n"),
+        (Redfish, b"303 Moved\r\nLocation: /\r\n\r\n"),
+        (HomeAssistantButton, b"307 Moved\r\nLocation: /\r\n\r\n"),
+        (EspHomeButton, b"200 OK\r\nContent-Length: 100\r\n\r\n{"),
+        (EspHomeButton, b"200 OK\r\nContent-Encoding: gzip\r\n\r\nnot gzip"),
+        (HomeAssistantButton, b"200 OK\r\n\r\n" + b"x" * 400_000),
     ],
-    ids=lambda reply: f"{reply[:3].decode()}-{len(reply)}",
+    indirect=["device"],
+    ids=lambda value: f"{value[:3].decode()}-{len(value)}" if isinstance(value, bytes) else value.__name__,
 )
 def test_http_reply_that_is_no_explicit_rejection_leaves_the_result_open(runner, device, actions, few_polls, reply):
     device.machine.ignores_commands, device.command_reply = True, b"HTTP/1.1 " + reply
@@ -170,7 +194,7 @@ def test_http_reply_that_is_no_explicit_rejection_leaves_the_result_open(runner,
 
 
 # pyghmi has a fixed login timeout, which the driver works around. test_ipmi.py covers that.
-@devices_with(Fault.SLOW, without=IpmiBmc)
+@devices_with(Fault.SLOW, without={IpmiBmc, *SAME_DRIVER})
 def test_time_for_an_answer_comes_from_the_job(runner, device, actions, limit_requests, monkeypatch):
     """The next test takes too long for CI. This one shows that no fixed timeout applies instead of the Job's."""
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
@@ -180,7 +204,7 @@ def test_time_for_an_answer_comes_from_the_job(runner, device, actions, limit_re
     assert device.commands() == []
 
 
-@devices_with(Fault.SLOW)
+@devices_with(Fault.SLOW, without=SAME_CLIENT)
 @pytest.mark.exhaustive
 def test_answer_after_more_than_20_seconds_is_accepted(runner, device, actions, monkeypatch):
     if device.transport == "tcp":  # A second attempt would get a fast answer. Over UDP, the proxy holds that back too.
@@ -189,13 +213,14 @@ def test_answer_after_more_than_20_seconds_is_accepted(runner, device, actions, 
     assert runner.switch(device, actions[0]) is ExitCode.DONE, runner.messages
 
 
-@devices_with(Fault.OUTAGE)
+@devices_with(Fault.OUTAGE, without=SAME_DRIVER)
 def test_device_that_is_unreachable_at_first_is_tried_again(runner, device, actions):
     device.failures = 2
     assert runner.switch(device, actions[0]) is ExitCode.DONE, runner.messages
     assert device.commands() == actions[:1]
 
 
+@pytest.mark.slow
 @devices_with(Fault.BUSY)
 def test_command_is_repeated_while_the_device_is_busy(runner, device, actions, few_polls):
     device.machine.busy_commands = FOREVER
@@ -206,7 +231,9 @@ def test_command_is_repeated_while_the_device_is_busy(runner, device, actions, f
     assert device.commands() == actions
 
 
-@devices_with(Fault.BUSY, base=HttpDevice)
+@pytest.mark.slow
+@devices_with(Fault.BUSY, base=HttpDevice, without=SAME_DRIVER)
+@pytest.mark.matrix
 def test_each_http_request_is_repeated_after_its_retry_after(runner, device, actions):
     """Every request of a Job is refused in turn: discovery, login, state, command and confirmation."""
     for number in itertools.count():
@@ -219,7 +246,7 @@ def test_each_http_request_is_repeated_after_its_retry_after(runner, device, act
         assert times[number + 1] - times[number] >= 40 or "already" in runner.messages[-1], number
 
 
-@devices_with()
+@devices_with(without=SAME_DRIVER)
 def test_malformed_secret_value_is_named_but_not_shown(runner, device, actions):
     for key, (problem, value) in itertools.product(device.secrets, MALFORMED_VALUES.items()):
         code = runner.switch(device, PowerAction.QUERY, {**device.secrets, key: value})
@@ -232,7 +259,7 @@ def test_malformed_secret_value_is_named_but_not_shown(runner, device, actions):
         assert "hunter" not in runner.messages[-1]
 
 
-@devices_with()
+@devices_with(without=SAME_DRIVER)
 def test_secret_value_outside_latin_1_is_sent_or_named(runner, device, actions, monkeypatch, limit_requests):
     monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
     limit_requests(1)  # An SNMP agent does not answer a wrong community.

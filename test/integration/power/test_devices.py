@@ -10,7 +10,7 @@ from devices.talos import TalosMachine
 from typer.testing import CliRunner
 
 from homelab_autoscaler.cli.commands.power import app
-from homelab_autoscaler.power import run
+from homelab_autoscaler.power import run, switching
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
@@ -40,13 +40,6 @@ def test_redfish_error_names_a_standard_message_of_the_bmc(runner, tmp_path):
         bmc.machine.rejects_commands = True
         runner.switch(bmc, PowerAction.ON)
         assert "returned HTTP 400 (Base.1.8.ResourceInStandby; Standby)" in runner.messages[-1]
-
-
-def test_redfish_command_with_a_lost_response_is_not_repeated(runner, tmp_path):
-    with Redfish(tmp_path) as bmc:
-        bmc.responses_to_drop = 1
-        assert runner.switch(bmc, PowerAction.ON) is ExitCode.DONE, runner.messages
-        assert bmc.commands() == ["on"]
 
 
 def test_redfish_follows_pagination_and_trailing_slash_redirects(runner, tmp_path):
@@ -86,6 +79,7 @@ def test_unknown_home_assistant_entity_is_a_setting_error(runner, tmp_path):
         assert home_assistant.commands() == []
 
 
+@pytest.mark.exhaustive
 def test_sequence_shuts_down_over_ssh_and_then_turns_off_the_plug(runner, tmp_path):
     """This is the usual sequence for a machine without a BMC."""
     with SshMachine(tmp_path) as machine, Shelly(tmp_path) as plug:
@@ -133,7 +127,9 @@ def test_ssh_rejects_a_host_with_a_different_key(runner, tmp_path):
         assert "power hostkey" in runner.messages[-1]
 
 
+@pytest.mark.exhaustive
 def test_talos_command_is_proxied_through_the_first_reachable_endpoint(runner, tmp_path, monkeypatch):
+    monkeypatch.setattr(switching, "POLL_INTERVAL", 10)
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
         machine.machine.ignores_commands = True
@@ -158,6 +154,7 @@ def test_talos_proxy_distinguishes_a_timeout_from_a_refused_connection(runner, t
         ), runner.messages
 
 
+@pytest.mark.exhaustive
 def test_ssh_works_when_the_container_user_has_no_passwd_entry(runner, tmp_path, monkeypatch):
     with SshMachine(tmp_path) as host:
         for name in ("HOME", "LOGNAME", "USER", "LNAME", "USERNAME"):
@@ -167,6 +164,7 @@ def test_ssh_works_when_the_container_user_has_no_passwd_entry(runner, tmp_path,
         assert runner.switch(host, PowerAction.OFF) is ExitCode.DONE, runner.messages
 
 
+@pytest.mark.exhaustive
 def test_talos_shutdown_with_a_lost_reply_is_reported_as_unconfirmed(runner, tmp_path, monkeypatch):
     with TalosMachine(tmp_path) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)

@@ -48,6 +48,7 @@ def read_meter(runner, home):
     return read
 
 
+@pytest.mark.slow
 def test_documented_switch_boots_the_machine_and_turns_off_after_its_shutdown(runner, home, tmp_path):
     slot, names = PageSlot("home-assistant.md", "desk-4"), {"desk_4": "rack_1"}
     assert slot.run(runner, PowerAction.ON, home, replace=names) is ExitCode.DONE, runner.messages

@@ -96,7 +96,8 @@ LARGE_RESPONSES = {
 def test_large_http_response_is_dropped_before_it_fills_memory(open_driver, response):
     with sending(*LARGE_RESPONSES[response]) as port:
         driver = open_driver("proxmox", {"address": f"http://127.0.0.1:{port}", **VM})
-        with allocating_less_than(4 * MIB), pytest.raises(ConnectError, match="too large"):
+        # Newer versions of Python reject an endless series of "100 Continue" themselves.
+        with allocating_less_than(4 * MIB), pytest.raises(ConnectError, match=r"too large|ProtocolError"):
             driver.read()
         with pytest.raises(UnconfirmedError, match="too large"):
             driver.power_on()
@@ -139,6 +140,7 @@ def test_endless_redfish_pagination_is_an_error(open_driver):
         open_driver("redfish", {"address": bmc.address}).read()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-702")
 def test_ssh_output_is_neither_stored_nor_compressed(runner, tmp_path):
     class Flooding(SshMachine):
@@ -246,6 +248,7 @@ def test_snmp_does_not_send_a_community_if_the_secret_has_a_v3_user(open_driver,
     assert not any(pdu.secrets["community"].encode() in datagram for datagram in datagrams)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-706")
 @pytest.mark.parametrize("watts", [-1, -60, -1e308, 1e308])
 def test_impossible_power_draw_neither_removes_power_nor_is_reported(runner, tmp_path, monkeypatch, watts):
@@ -293,6 +296,7 @@ def run_job(runner, folder, script, step, *, debug=False):
     return done.stdout, done.stderr, (folder / "message").read_text()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-701")
 def test_log_of_a_job_contains_only_its_termination_message(runner, tmp_path):
     message = "invalid settings: the driver failed with an unexpected ValueError"
@@ -307,6 +311,7 @@ sys.exit(main(["power", "probe"]))
 """
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-702")
 def test_job_reports_and_exits_before_a_huge_mqtt_packet_fills_its_memory(runner, tmp_path):
     connack, header_of_256_mib_packet = b"\x20\3\0\0\0", b"\x30\xff\xff\xff\x7f"

@@ -278,6 +278,7 @@ def test_documented_curl_command_reads_the_switch(tmp_path):
     assert json.loads(output)["state"] == "OFF"
 
 
+@pytest.mark.exhaustive
 def test_esphome_recipe_presses_the_button_only_if_the_state_must_change(runner, tmp_path):
     slot, firmware = PageSlot("http-recipes.md", "tower-1"), PageYaml("http-recipes.md", "web_server").body
     settings = slot.manifest["spec"]["power"]["startup"]["http"]
@@ -311,7 +312,7 @@ def test_post_without_a_body_has_the_content_length_that_esphome_requires(runner
     assert [headers["Content-Length"] for _, headers in api.requests] == ["0"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_turing_pi_node_that_is_wrongly_reported_as_off_is_still_shut_down(runner, tmp_path):
     """After a failed flash, the BMC reports a running node as off.
 

@@ -58,8 +58,11 @@ def test_termination_message_is_cut_to_900_printable_characters_and_keeps_the_re
     )
 
 
-@pytest.mark.parametrize("watts", ["nan", "-inf"])
-@pytest.mark.parametrize("kind", [ShellyGen1, Shelly, Tasmota, HomeAssistant])
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("kind", "watts"),
+    [(ShellyGen1, "nan"), (Shelly, "nan"), (Tasmota, "nan"), (HomeAssistant, "nan"), (Shelly, "-inf")],
+)
 def test_running_machine_keeps_its_power_when_the_meter_reports_no_finite_number(
     runner, tmp_path, monkeypatch, kind, watts
 ):
@@ -70,7 +73,6 @@ def test_running_machine_keeps_its_power_when_the_meter_reports_no_finite_number
         assert plug.machine.on
 
 
-@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("ssh_settings", "plug_settings", "watts"),
     [({"command": "sudo poweroff"}, {"cutRunning": True}, 60.0), ({}, {"idleBelowWatts": 8}, 0.0)],

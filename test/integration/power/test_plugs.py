@@ -194,7 +194,7 @@ def test_shelly_nonce_is_reused_until_it_is_evicted(runner, tmp_path, evicts):
     assert plug.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_documented_slot_powers_on_and_removes_power_after_the_shutdown(runner, tmp_path):
     slot = PageSlot("plug.md", "desk-1")
     with Shelly(tmp_path) as plug, SshMachine(tmp_path) as host:

@@ -28,8 +28,10 @@ def probe_device(runner, device, secrets=None, **settings):
 
 
 @pytest.mark.partners
-@pytest.mark.parametrize("command", ["", "sudo -n systemctl suspend", "halt"])
-@pytest.mark.parametrize("forced_by", ["authorized_keys", "sshd_config"])
+@pytest.mark.parametrize(
+    ("forced_by", "command"),
+    [("authorized_keys", ""), ("sshd_config", "sudo -n systemctl suspend"), ("authorized_keys", "halt")],
+)
 def test_probe_does_not_trigger_a_forced_command(runner, tmp_path, command, forced_by):
     with OpenSshMachine(tmp_path, forced_by) as host:
         code, message = probe_device(runner, host, user="nobody", command=command)

@@ -45,7 +45,7 @@ def environment(bmc, **overrides):
     return {**os.environ, **job, **overrides}, message
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_job_powers_on_and_writes_the_termination_message(bmc):
     variables, message = environment(bmc, **{ENV_UNSUSPEND_TOKEN: "lease/1/claim"})
     done = subprocess.run(COMMAND, env=variables, capture_output=True, text=True, check=False)
@@ -56,6 +56,7 @@ def test_job_powers_on_and_writes_the_termination_message(bmc):
     assert PASSWORD not in done.stdout
 
 
+@pytest.mark.exhaustive
 def test_job_without_an_unsuspend_token_sends_no_command(bmc):
     variables, message = environment(bmc)
     done = subprocess.run(COMMAND, env=variables, capture_output=True, text=True, check=False)
@@ -64,7 +65,7 @@ def test_job_without_an_unsuspend_token_sends_no_command(bmc):
     assert "was not started by the operator" in message.read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_terminated_job_reports_that_it_sent_a_command(bmc):
     bmc.machine.ignores_commands = True
     variables, message = environment(bmc, **{ENV_UNSUSPEND_TOKEN: "lease/1/claim"})
@@ -77,8 +78,7 @@ def test_terminated_job_reports_that_it_sent_a_command(bmc):
     assert "stopped after it sent a command" in message.read_text()
 
 
-@pytest.mark.matrix
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("method", "code"), [("GET", ExitCode.REJECTED), ("POST", ExitCode.UNCONFIRMED)])
 def test_job_that_is_terminated_while_it_waits_for_an_answer_reports_its_result(bmc, method, code):
     is_waiting, release = threading.Event(), threading.Event()
@@ -202,6 +202,7 @@ def test_job_reports_an_invalid_request_or_secret_as_a_setting_error(bmc, main):
     )
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("timeout", "command_times", "end_time"), [(40, [1.5, 16.5, 26.5], 30), (210, [1.5, 79.5, 143.5], 201)]
 )

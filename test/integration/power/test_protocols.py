@@ -210,6 +210,7 @@ def snmp_agent(error, *, switches=False):
         *((error, "power_on", "CredentialsError: write access") for error in (2, 6, 17)),
     ],
 )
+@pytest.mark.matrix
 def test_snmp_error_status_becomes_a_specific_error(run, error, method, expected):
     with snmp_agent(error) as port:
         assert_result(run("snmp", {"address": "127.0.0.1", "port": port, "outlet": 3}, method), expected)

@@ -60,6 +60,7 @@ def test_shutdown_waits_for_a_backup_and_forces_nothing_meanwhile(runner, cluste
     assert cluster.actions == ["shutdown"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("guest", "message"),
     [
@@ -142,7 +143,7 @@ def test_guest_that_moves_after_the_command_is_followed(runner, cluster, down):
     assert cluster.actions == ["shutdown", "stop"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("add_guest", ["add_vm", "add_ct"])
 def test_documented_slot_works_with_only_the_documented_privileges(runner, fakepve, add_guest):  # noqa: F811
     slot, token_id = PageSlot("proxmox.md", "vm-2"), "autoscaler@pve!slots"

@@ -47,7 +47,7 @@ def test_documented_pikvm_slot_powers_the_machine_on_and_off(runner, bmc):
     assert bmc.commands() == ["on", "off"]
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("state", ["Unknown", "Reset", None, "Paused", "PoweringOn", "PoweringOff"])
 def test_shutdown_is_not_confirmed_by_another_state_than_off(runner, bmc, state):
     bmc.replies = {SYSTEM: [system("On")] * 4 + [system(state)] * 1000, RESET: [(204, None)]}
@@ -62,6 +62,7 @@ def test_paused_system_is_resumed(runner, bmc):
     assert bmc.reset_types == ["Resume"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "reply"),
     [
@@ -89,6 +90,7 @@ def test_permanent_error_is_not_retried_and_is_explained(runner, bmc):
     assert bmc.reset_types == ["On"]
 
 
+@pytest.mark.exhaustive
 def test_ilo_4_error_is_explained_by_its_arguments(runner, bmc):
     """https://github.com/goldyfruit/ansible-ilo/issues/1"""
     reply = error(MessageID="iLO.0.10.InvalidOperationForSystemState", MessageArgs=["Power is off"])

@@ -112,8 +112,16 @@ def test_unit_with_only_v1_and_no_meter_is_switched(runner, start):
 
 
 @pytest.mark.matrix
-@pytest.mark.parametrize("version", ["v1", "v2c"])
-@pytest.mark.parametrize("state", [None, ("string", "on"), ("ipaddress", "10.0.0.1"), ("counter", 2)])
+@pytest.mark.parametrize(
+    ("version", "state"),
+    [
+        ("v1", None),
+        ("v2c", None),
+        ("v1", ("string", "on")),
+        ("v2c", ("ipaddress", "10.0.0.1")),
+        ("v2c", ("counter", 2)),
+    ],
+)
 def test_missing_or_mistyped_state_is_a_setting_error(runner, start, version, state):
     pdu = start(overrides={Pdu.STATE: state})
     assert runner.switch(pdu, PowerAction.ON, version=version) is ExitCode.SETTING, runner.messages

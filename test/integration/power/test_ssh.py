@@ -92,8 +92,11 @@ def test_machine_that_refuses_connections_after_the_command_is_still_powering_of
         pytest.param(
             server, ending, marks=() if (server, ending) == (OpenSshMachine, "143") else pytest.mark.exhaustive
         )
-        for server in (OpenSshMachine, DropbearMachine)
-        for ending in ENDINGS
+        for server, endings in (
+            (OpenSshMachine, ["TERM", "129", "137", "143", "closed connection", "lost D-Bus"]),
+            (DropbearMachine, ["HUP", "KILL", "255", "closed connection"]),
+        )
+        for ending in endings
     ],
 )
 def test_command_that_is_ended_by_its_own_shutdown_counts_as_sent(runner, tmp_path, server, ending):

@@ -21,7 +21,7 @@ def bmc(tmp_path):
         yield bmc
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_slow_bmc_is_polled_until_the_machine_is_on(runner, bmc):
     bmc.secrets["ca.crt"] = bmc.authority
     runner.clock = run.JobClock()

@@ -16,6 +16,7 @@ from devices.talos import TalosMachine, issue
 from driver_pages import PageCommand, PageSlot, run_shell
 from installed.cluster import kubectl
 
+from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
@@ -47,6 +48,7 @@ def test_secret_values_may_still_be_in_base64(runner, machine):
     assert runner.switch(machine, PowerAction.QUERY, encoded(machine.secrets)) is ExitCode.DONE, runner.messages
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("algorithm", KEYS)
 def test_older_key_types_work(runner, tmp_path, monkeypatch, algorithm):
     key = KEYS[algorithm]()
@@ -79,7 +81,8 @@ def test_malformed_secret_value_is_named(runner, tmp_path, key, value):
     assert f'{key} of Secret "device" is not ' in runner.messages[-1]
 
 
-@pytest.mark.matrix(short=2)
+@pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("error", "code"),
     [
@@ -92,7 +95,8 @@ def test_malformed_secret_value_is_named(runner, tmp_path, key, value):
     ],
     ids=["timeout", "refused", "lookup", "handshake"],
 )
-def test_only_a_machine_that_does_not_answer_the_endpoint_is_off(runner, machine, error, code):
+def test_only_a_machine_that_does_not_answer_the_endpoint_is_off(runner, machine, monkeypatch, error, code):
+    monkeypatch.setattr(switching, "POLL_INTERVAL", 10)
     machine.errors_after_shutdown = [error]
     assert runner.switch(machine, PowerAction.OFF, **PROXIED) is code, runner.messages
     assert machine.commands() == ["off"]
@@ -111,6 +115,7 @@ def test_name_that_stops_resolving_does_not_show_that_the_machine_is_off(runner,
     assert runner.switch(machine, PowerAction.OFF) is ExitCode.UNCONFIRMED, runner.messages
 
 
+@pytest.mark.slow
 def test_machine_may_be_one_of_its_own_endpoints(runner, machine):
     assert runner.switch(machine, PowerAction.OFF, endpoints=["127.0.0.1"]) is ExitCode.DONE, runner.messages
     assert set(machine.requested_nodes) == {None}

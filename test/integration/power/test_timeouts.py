@@ -65,6 +65,7 @@ def test_unresponsive_ssh_server_times_out_and_is_not_reported_as_off(runner, tm
         assert runner.switch(machine, PowerAction.OFF, port=tcp_port) is ExitCode.CONNECTION, runner.messages
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("more", [{}, {"otherHost": True, "command": "off"}], ids=["itself", "other-host"])
 def test_ssh_server_that_hangs_after_login_times_out(runner, tmp_path, limit_requests, more):
     limit_requests(1)

@@ -64,6 +64,7 @@ def test_call_times_out_when_the_server_does_not_respond(connection):
     assert caught.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
 
 
+@pytest.mark.slow
 def test_another_process_that_connects_first_does_not_get_the_connection(runner, tmp_path, monkeypatch):
     open_channel = grpc.insecure_channel
     intrude = "import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect('\\0' + sys.argv[1]); s.send(b'x' * 99)"

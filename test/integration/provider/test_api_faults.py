@@ -31,6 +31,7 @@ def cluster(api):
     created.admin.close()
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("STATE-15")
 def test_increase_makes_one_write_per_machine_and_delete_makes_two(cluster, api):
     cluster.group(slots=3)
@@ -48,7 +49,7 @@ def test_increase_makes_one_write_per_machine_and_delete_makes_two(cluster, api)
         assert writes == [("nodeclaims", "delete")] * 2 + [("nodeclaims", "patch")] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", ["drop-reply", "conflict"])
 def test_delete_succeeds_despite_a_lost_reply_or_a_conflict(cluster, api, kind):
     cluster.group(slots=1)
@@ -62,6 +63,7 @@ def test_delete_succeeds_despite_a_lost_reply_or_a_conflict(cluster, api, kind):
         assert provider.target() == 0
 
 
+@pytest.mark.exhaustive
 def test_create_with_a_lost_reply_is_not_repeated(cluster, api):
     cluster.group(slots=2)
     with cluster.provider() as provider:
@@ -71,6 +73,7 @@ def test_create_with_a_lost_reply_is_not_repeated(cluster, api):
         assert provider.target() == 2
 
 
+@pytest.mark.exhaustive
 def test_own_writes_stay_visible_while_the_watch_is_stalled(cluster, api):
     cluster.group(slots=3)
     with cluster.provider() as provider:
@@ -84,7 +87,7 @@ def test_own_writes_stay_visible_while_the_watch_is_stalled(cluster, api):
         api.clear_faults()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-205")
 def test_refresh_fails_but_reads_succeed_while_the_api_server_is_unreachable(cluster, api):
     cluster.group(slots=1)

@@ -27,6 +27,7 @@ def cluster(control_plane, installed_crds, namespace):
         created.admin.close()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-67")
 def test_increase_and_decrease_are_visible_in_the_next_call(cluster):
     cluster.group(slots=3)
@@ -40,6 +41,7 @@ def test_increase_and_decrease_are_visible_in_the_next_call(cluster):
         assert len(cluster.claims()) == 1
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-81")
 def test_created_claim_passes_the_schema_and_has_deadline_and_ttl(cluster):
     cluster.group(slots=1)
@@ -50,6 +52,7 @@ def test_created_claim_passes_the_schema_and_has_deadline_and_ttl(cluster):
     assert claim.spec.ttl_seconds_after_finished == 3600
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-70")
 def test_delete_removes_a_pending_claim_and_marks_a_committed_one_as_deleting(cluster):
     cluster.group(slots=2)
@@ -67,6 +70,7 @@ def test_delete_removes_a_pending_claim_and_marks_a_committed_one_as_deleting(cl
         assert provider.target() == 0
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-37", "STATE-147", "FAULT-95")
 def test_concurrent_providers_never_claim_a_slot_twice(cluster):
     cluster.group(slots=6)
@@ -105,6 +109,7 @@ def test_refresh_drops_a_claim_that_was_deleted_without_a_watch_event(cluster):
         assert provider.target() == 1
 
 
+@pytest.mark.exhaustive
 def test_new_leader_reports_the_same_target_and_instances(cluster):
     cluster.group(slots=3)
     with cluster.provider() as first:
@@ -115,7 +120,7 @@ def test_new_leader_reports_the_same_target_and_instances(cluster):
         assert sorted(instance.id for instance in second.instances()) == before
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_simulated_autoscaler_requests_a_machine_for_a_pending_pod(cluster, admin, tmp_path):
     cluster.group(slots=2, template={"capacity": {"cpu": "4", "memory": "8Gi"}})
     before = [node.name for node in cluster.admin.list(CoreNode).items]
@@ -145,7 +150,7 @@ def test_simulated_autoscaler_requests_a_machine_for_a_pending_pod(cluster, admi
     assert [node.name for node in cluster.admin.list(CoreNode).items] == before
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("text", "expected_error"),
     [("address: nowhere", "needs an address of the form host:port"), (None, "cannot read cloud-config")],

@@ -43,6 +43,7 @@ def client_context(provider, tmp_path):
     return context
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-208")
 def test_unfinished_handshakes_do_not_lock_out_the_autoscaler(provider, stub):
     assert group_ids(stub) == ["lab"]

@@ -70,6 +70,7 @@ def world(control_plane, config, client, namespace, manager_for, namespaces):
     return MirrorEnvironment(client, namespace, others)
 
 
+@pytest.mark.slow
 def test_copies_are_updated_recreated_and_deleted_with_the_mirror(world):
     world.config_map("settings", color="blue")
     world.mirror("m", "settings", [*world.others, world.namespace])
@@ -88,6 +89,7 @@ def test_copies_are_updated_recreated_and_deleted_with_the_mirror(world):
     assert any(e.reason == "Copied" for e in world.client.list(CoreEvent, world.namespace).items)
 
 
+@pytest.mark.exhaustive
 def test_missing_source_is_reported_until_it_is_created(world):
     world.mirror("m", "later", world.others)
     eventually(lambda: world.ready("m") == ("False", "SourceMissing", 0))

@@ -110,6 +110,7 @@ def start_cache(embedded, captured_logs):
     ],
     ids=lambda fault: f"{fault.kind}-{fault.verb}",
 )
+@pytest.mark.matrix
 def test_cache_converges_despite_list_and_watch_faults(embedded, client, start_cache, fault):
     for number in range(4):
         client.create(node(f"before{number}"))
@@ -135,7 +136,7 @@ def test_stalled_watch_is_detected_and_reopened(embedded, client, start_cache):
     eventually(lambda: "unseen" in node_cache.state(), 20)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_cache_is_replaced_when_the_server_restarts_empty(captured_logs):
     with running_api_server() as first:
         port = int(first.url.rsplit(":", 1)[1])
@@ -201,7 +202,7 @@ def test_delete_with_lost_response_raises_not_found_on_retry(embedded, client):
         client.delete(CoreNode, "n1")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_all_creates_succeed_when_half_of_the_requests_get_429(embedded, captured_logs):
     client = Client(load_config(str(embedded.kubeconfig)), SystemClock(), retry=RetryPolicy(attempts=20))
     embedded.add_fault(Fault(kind="too-many-requests", resource="nodes", verb="create", probability=0.5, retry_after=0))
@@ -236,7 +237,7 @@ def node_labeler(manager_for, embedded, **options):
     return running
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "fault",
     [

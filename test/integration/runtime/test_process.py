@@ -82,6 +82,7 @@ def holder(client):
         return None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-5", "RUNTIME-79")
 def test_sigterm_exits_with_code_0_and_releases_the_lease(client, operator):
     process = operator("first")
@@ -91,7 +92,7 @@ def test_sigterm_exits_with_code_0_and_releases_the_lease(client, operator):
     assert holder(client) == ""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RUNTIME-79")
 def test_second_signal_exits_a_hung_process(client, operator):
     process = operator("first", "hang")
@@ -103,7 +104,7 @@ def test_second_signal_exits_a_hung_process(client, operator):
     assert process.wait(20) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-82", "RUNTIME-74")
 def test_lost_lease_exits_a_hung_process(embedded, client, operator):
     process = operator("first", "hang", lease=5)
@@ -112,7 +113,7 @@ def test_lost_lease_exits_a_hung_process(embedded, client, operator):
     assert process.wait(20) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RUNTIME-74")
 def test_paused_leader_starts_no_write_after_another_takes_over(embedded, client, operator):
     first = operator("first", lease=5)
@@ -128,6 +129,7 @@ def test_paused_leader_starts_no_write_after_another_takes_over(embedded, client
     assert holder(client) == "second"
 
 
+@pytest.mark.exhaustive
 def test_exit_now_exits_even_if_the_output_cannot_be_flushed():
     program = (
         "import sys; from homelab_autoscaler.runtime.manager.process import exit_now; sys.stdout.close(); exit_now(7)"

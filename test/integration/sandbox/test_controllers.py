@@ -245,7 +245,6 @@ async def wait_until_available(world, count):
     await world.eventually(check, f"{count} replicas are available", within=120)
 
 
-@pytest.mark.slow
 def test_deployment_handles_pod_deletion_scaling_and_rollout():
     async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
@@ -277,6 +276,7 @@ def test_deployment_handles_pod_deletion_scaling_and_rollout():
     run(scenario, "n1")
 
 
+@pytest.mark.exhaustive
 def test_rollback_reuses_replica_set_as_newest_revision():
     async def scenario(world):
         made = await world.create(DEPLOYMENTS, deployment(1, image="one"))
@@ -313,6 +313,7 @@ def test_rollback_reuses_replica_set_as_newest_revision():
     run(scenario, "n1")
 
 
+@pytest.mark.exhaustive
 def test_new_rollout_removes_pods_of_stuck_rollout():
     async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
@@ -362,6 +363,7 @@ async def evict(world, name):
     return await world.admin.request("POST", path(PODS, "default", name, "eviction"), body=body)
 
 
+@pytest.mark.exhaustive
 def test_pdb_blocks_eviction_until_replacement_is_ready():
     async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
@@ -399,6 +401,7 @@ FAULTS = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("title", FAULTS)
+@pytest.mark.matrix
 def test_deployment_converges_despite_api_faults(title):
     async def scenario(world):
         world.plane.server.faults.add(FAULTS[title])

@@ -111,7 +111,6 @@ def test_same_seed_fails_same_requests(maps):
     assert 5 < sum(first) < 25
 
 
-@pytest.mark.slow
 def test_stale_read_returns_old_state_and_watch_catches_up(server, api, maps):
     api.create(maps, {"metadata": {"name": "a"}, "data": {"v": "1"}})
     api.patch(f"{maps}/a", {"data": {"v": "2"}})
@@ -149,7 +148,7 @@ def test_stalled_watch_loses_no_events(server, api, maps):
     assert watch(server, maps, start) == [("ADDED", "a"), ("ADDED", "b")]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_duplicated_and_delayed_events_stay_in_order(server, api, maps):
     start = current_resource_version(api, maps)
     for name in "abc":

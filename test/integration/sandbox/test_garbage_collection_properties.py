@@ -1,5 +1,6 @@
 """Property test that compares the garbage collector with a simple model on random ownership graphs."""
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -43,6 +44,7 @@ def expected_survivors(owners, deletes):
     return set(owners)
 
 
+@pytest.mark.exhaustive
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(ownership_graphs())
 def test_garbage_collector_matches_model(graph):

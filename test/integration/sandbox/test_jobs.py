@@ -82,7 +82,7 @@ def test_suspended_job_runs_only_after_unsuspend():
     run(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_job_past_its_deadline_fails_and_its_process_is_killed(tmp_path):
     alive = tmp_path / "alive"
 
@@ -123,6 +123,7 @@ def test_deleting_job_removes_pod_and_kills_process(tmp_path):
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_finished_job_and_pods_are_deleted_after_ttl():
     async def scenario(world):
         await world.create(JOBS, job_body(["true"], ttlSecondsAfterFinished=600))
@@ -198,6 +199,7 @@ def test_logs_support_tail_timestamps_and_byte_limit():
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_failed_pod_is_retried_up_to_backoff_limit():
     async def scenario(world):
         await world.create(JOBS, job_body(["false"], backoffLimit=1))

@@ -99,7 +99,7 @@ class Process:
         return self.process.returncode, err
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_command_serves_until_signalled(tmp_path, number):
     process = Process(tmp_path, "--nodes", "1", "--speed", "20")
@@ -118,7 +118,7 @@ def test_command_serves_until_signalled(tmp_path, number):
         process.process.communicate()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -136,7 +136,7 @@ def test_invalid_option_exits_with_one_line_error(tmp_path, arguments, message):
     assert len(err.strip().splitlines()) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_help_describes_limitations():
     command = [sys.executable, "-m", "kube_sandbox", "--help"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)

@@ -37,7 +37,7 @@ class Process:
             return json.load(answer)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGKILL])
 def test_restart_keeps_objects_crds_and_resource_versions(tmp_path, signum):
     maps = "/api/v1/namespaces/default/configmaps"
@@ -71,6 +71,7 @@ def test_restart_keeps_objects_crds_and_resource_versions(tmp_path, signum):
         second.end(signal.SIGTERM)
 
 
+@pytest.mark.exhaustive
 def test_active_watchers_get_all_events_despite_many_idle_watchers():
     with running_api_server() as server:
         maps = "/api/v1/namespaces/default/configmaps"

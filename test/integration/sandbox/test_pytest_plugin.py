@@ -38,6 +38,7 @@ def existing_cluster(tmp_path):
         yield running.write_kubeconfig(tmp_path / "kubeconfig")
 
 
+@pytest.mark.exhaustive
 def test_importing_plugin_does_not_import_control_plane():
     report = (
         "import sys, pytest; before = set(sys.modules); import kube_sandbox.pytest_plugin; "
@@ -55,7 +56,7 @@ def test_documented_examples_pass_in_parallel_without_warnings(project):
     result.assert_outcomes(passed=sum(block.count("def test_") for block in blocks))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_fault_that_never_fires_fails_the_test(project):
     project.makepyfile(
         """
@@ -70,7 +71,7 @@ def test_fault_that_never_fires_fails_the_test(project):
     result.stdout.fnmatch_lines(["an injected fault was never triggered: *resource='secret'*"])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_kubernetes_since_skips_before_fixture_setup(project):
     project.makepyfile(
         """
@@ -121,7 +122,7 @@ def test_write_log_overflow_raises_error():
             written.select("create")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_existing_cluster_is_cleaned_up_and_embedded_only_fixtures_fail(project, existing_cluster, monkeypatch):
     project.makepyfile(
         """

@@ -2,8 +2,8 @@ import pytest
 from capi.backend_harness import CapiBackendHarness
 
 
-@pytest.fixture(params=["v1beta1", "v1beta2"])
+@pytest.fixture
 def world(request):
-    """Provide a cluster with simulated Cluster API, once per API version."""
-    with CapiBackendHarness(request.param) as made:
+    """Provide a cluster with simulated Cluster API. An indirect parameter selects its API version."""
+    with CapiBackendHarness(getattr(request, "param", "v1beta2")) as made:
         yield made

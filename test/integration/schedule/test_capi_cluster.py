@@ -13,7 +13,7 @@ def test_machine_is_removed_with_cluster_and_recreated_with_it(world):
     world.delete_object(kinds.cluster, "home")
     world.until("the Cluster is gone", lambda: world.raw(kinds.cluster, "home") is None, within=600)
     assert world.created().count("machines") == 1
-    world.run(1800)
+    world.run(400)  # Longer than the longest retry delay.
     assert world.capi_objects == []
     reason, text = world.reported()
     assert reason == "MachineCreationFailed"

@@ -1,19 +1,12 @@
-"""Tests of name conflicts and changing kinds. One Cluster API version is enough for these."""
+"""Tests of name conflicts and changing kinds."""
 
 import pytest
-from capi.backend_harness import CapiBackendHarness
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE
 from homelab_autoscaler.runtime import AlreadyExistsError
 from kube_sandbox.apimachinery import resources
 
 MINUTE = 60
-
-
-@pytest.fixture
-def world():
-    with CapiBackendHarness() as made:
-        yield made
 
 
 def kind_of(world, part):
@@ -41,8 +34,16 @@ FOREIGN = {
 }
 
 
-@pytest.mark.parametrize("part", ["machine", "bootstrap", "chassis"])
-@pytest.mark.parametrize("ownership", FOREIGN)
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("part", "ownership"),
+    [
+        ("machine", "earlier ScheduledMachine"),
+        ("machine", "other owner"),
+        ("bootstrap", "no annotation"),
+        ("chassis", "other owner"),
+    ],
+)
 def test_foreign_object_is_never_modified(world, part, ownership):
     kind = kind_of(world, part)
     metadata = dict(FOREIGN[ownership])
@@ -65,6 +66,7 @@ def test_foreign_object_is_never_modified(world, part, ownership):
     assert {target for _, target in world.writes()} == {"scheduledmachines/web"}
 
 
+@pytest.mark.exhaustive
 def test_freed_name_is_noticed_within_five_minutes_or_on_spec_change(world):
     kind = world.capi.kinds.bootstrap
     world.create(kind, body_of(world, "bootstrap"))
@@ -137,6 +139,7 @@ def test_objects_without_machine_are_deleted_after_kind_change(world):
     world.until("gone", lambda: not world.capi_objects)
 
 
+@pytest.mark.slow
 def test_denied_machine_creation_is_retried_without_extra_writes(world):
     world.define()
     denial = world.deny("machines")

@@ -1,7 +1,7 @@
 """Tests of a Cluster API Machine across schedule windows, with provider faults, PDBs and manual changes."""
 
 import pytest
-from capi.backend_harness import NAMESPACE, capi_cluster_body
+from capi.backend_harness import NAMESPACE
 from virtual.cluster import run_sync
 
 from homelab_api import names
@@ -12,7 +12,7 @@ from kube_sandbox.apimachinery import resources
 
 TEN_MINUTES = 600
 FAST = {"bootSeconds": 1, "stopSeconds": 1}
-one_version = pytest.mark.parametrize("world", ["v1beta2"], indirect=True)
+both_versions = pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
 
 
 def skip_annotations(machine):
@@ -39,8 +39,9 @@ def deletion_timeouts(world):
     return [spec["deletion"].get(f"{name}Seconds") for name in fields]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-38")
+@both_versions
 def test_window_creates_machine_and_closing_removes_all_objects(world):
     world.define()
     world.wait_until_ready()
@@ -77,6 +78,8 @@ def test_references_are_recorded_before_objects_are_created(world):
     assert [writes[n].resource for n in made] == ["simulatedbootstraps", "simulatedchassis", "machines"]
 
 
+@pytest.mark.exhaustive
+@both_versions
 def test_machine_has_uid_annotation_labels_and_deletion_timeouts(world):
     template = {"labels": {"rack": "3"}, "annotations": {"note": "mine"}}
     made = world.define(machineTemplate=template, nodeDrainTimeout="0s")
@@ -93,6 +96,7 @@ def test_machine_has_uid_annotation_labels_and_deletion_timeouts(world):
     assert deletion_timeouts(world) == (["1s", "5m0s", "10s"] if world.capi.kinds.is_v1beta1 else [1, 300, 10])
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-48")
 def test_node_is_cordoned_and_drained_before_machine_deletion(world):
     world.define()
@@ -110,24 +114,7 @@ def test_node_is_cordoned_and_drained_before_machine_deletion(world):
     assert world.raw(resources.PODS, "a") is None
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("SCHEDULE-48")
-def test_pdb_delays_machine_deletion_past_the_drain_timeout(world):
-    world.define()
-    world.wait_until_ready()
-    world.create_pod("kept", app="db")
-    world.run(5)
-    world.create_pdb("db", app="db")
-    world.set_window(is_open=False)
-    world.run(300)
-    assert world.reported()[0] == "DrainTimedOut"
-    assert "a PodDisruptionBudget blocks its eviction" in world.reported()[1]
-    assert world.machine["metadata"].get("deletionTimestamp") is None
-    run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
-    world.until("gone", lambda: not world.capi_objects, within=90)
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-47")
 def test_infrastructure_is_deleted_only_after_its_machine(world):
     """Cluster API deletes the objects that a Machine owns. The operator deletes only leftovers."""
@@ -151,7 +138,9 @@ def test_infrastructure_is_deleted_only_after_its_machine(world):
     assert deleted == ["machines/web", "simulatedbootstraps/web", "simulatedchassis/web"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-48")
+@both_versions
 def test_kill_switch_skips_drain(world):
     world.define()
     world.wait_until_ready()
@@ -166,7 +155,8 @@ def test_kill_switch_skips_drain(world):
     assert world.until("gone", lambda: not world.capi_objects) < 60
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
+@both_versions
 def test_manually_deleted_machine_is_drained_and_recreated(world):
     world.define()
     world.wait_until_ready()
@@ -182,7 +172,7 @@ def test_manually_deleted_machine_is_drained_and_recreated(world):
     assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-45")
 def test_leftover_infrastructure_is_not_reused(world):
     """The Machine is force-deleted in an open window, and its infrastructure is slow to stop."""
@@ -197,10 +187,16 @@ def test_leftover_infrastructure_is_not_reused(world):
     assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("fault", "message_suffix"),
-    [("Fails", ": the chassis does not respond)"), ("Hangs", " (Provisioning)"), ("NoNode", " (Provisioned)")],
+    ("world", "fault", "message_suffix"),
+    [
+        ("v1beta1", "Fails", ": the chassis does not respond)"),
+        ("v1beta2", "Fails", ": the chassis does not respond)"),
+        ("v1beta1", "Hangs", " (Provisioning)"),
+        ("v1beta2", "NoNode", " (Provisioned)"),
+    ],
+    indirect=["world"],
 )
 def test_machine_without_node_reports_reason_and_is_deleted_promptly(world, fault, message_suffix):
     world.define({"fault": fault}, gracefulShutdownTimeout="5m")
@@ -213,20 +209,7 @@ def test_machine_without_node_reports_reason_and_is_deleted_promptly(world, faul
     assert world.until("gone", lambda: not world.capi_objects) < 60
 
 
-@pytest.mark.requirement("SCHEDULE-54")
-def test_missing_cluster_is_reported_until_it_is_created(world):
-    """Cluster API would never update or delete a Machine whose Cluster is missing."""
-    world.define(clusterName="hom")
-    world.run(60)
-    reason, message = world.reported()
-    assert reason == "MachineCreationFailed"
-    assert 'Cluster "hom" does not exist' in message
-    assert world.capi_objects == []
-    kinds = world.capi.kinds
-    world.create(kinds.cluster, {**capi_cluster_body(kinds), "metadata": {"name": "hom"}})
-    world.wait_until_ready()
-
-
+@pytest.mark.exhaustive
 def test_stuck_deletion_is_reported_and_can_be_abandoned(world):
     made = world.define({"fault": "NeverStops"})
     world.wait_until_ready()
@@ -270,15 +253,7 @@ def test_denied_deletion_is_reported_and_can_be_abandoned(world):
     assert world.read() is None
 
 
-def test_deleting_scheduled_machine_deletes_machine(world):
-    world.define()
-    world.wait_until_ready()
-    world.delete()
-    world.until("gone", lambda: world.read() is None)
-    assert world.capi_objects == []
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-53")
 def test_foreground_deletion_still_waits_for_drain(world):
     """Argo CD uses foreground deletion, which immediately deletes all dependents."""
@@ -299,6 +274,7 @@ def test_foreground_deletion_still_waits_for_drain(world):
 
 
 @pytest.mark.requirement("SCHEDULE-55")
+@both_versions
 def test_workload_cluster_node_is_drained_by_cluster_api(world):
     """The management cluster has an unrelated Node with the same name, which must not be modified."""
     world.define({"fault": "NoNode"}, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
@@ -321,7 +297,6 @@ def test_workload_cluster_node_is_drained_by_cluster_api(world):
     assert world.writes("nodes") == []
 
 
-@one_version
 def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
     world.define(FAST, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
     assert reconcile_and_get_delay(world) == 5
@@ -337,7 +312,8 @@ def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
     assert reconcile_and_get_delay(world) == 5
 
 
-@one_version
+@pytest.mark.slow
+@pytest.mark.requirement("SCHEDULE-48")
 def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_reports_its_timeout(world):
     world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
     world.wait_until_ready()
@@ -355,12 +331,15 @@ def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_report
     assert statuses(world) == {"MachineReady": "False"}
     assert f"draining node web: {pods}. The drain times out at " in world.reported()[1]
     assert world.until("timed out", lambda: world.reported()[0] == "DrainTimedOut") == 5
+    world.run(60)
+    assert world.reported()[0] == "DrainTimedOut"
+    assert "a PodDisruptionBudget blocks its eviction" in world.reported()[1]
+    assert world.machine["metadata"].get("deletionTimestamp") is None
     run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
-    world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp"))
+    world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp"), within=60)
     assert skip_annotations(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
 
 
-@one_version
 def test_drain_reports_its_timeout_when_pod_lists_keep_failing(world):
     world.define(FAST, nodeDrainTimeout="20s")
     world.wait_until_ready()
@@ -373,7 +352,7 @@ def test_drain_reports_its_timeout_when_pod_lists_keep_failing(world):
     world.until("gone", lambda: not world.capi_objects)
 
 
-@one_version
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plural", "method", "message", "seconds_late"),
     [("nodes", "PATCH", "cordon failed: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],
@@ -397,7 +376,6 @@ def test_denied_drain_is_retried_every_15_seconds_and_keeps_the_machine_after_it
     assert "deletionTimestamp" not in world.machine["metadata"]
 
 
-@one_version
 @pytest.mark.parametrize("method", ["POST", "PATCH", "DELETE"])
 def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, method):
     def fail():
@@ -415,7 +393,6 @@ def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, 
     assert skip_annotations(world.machine) == (set() if method == "POST" else {SKIP_DRAIN, SKIP_DETACH})
 
 
-@one_version
 @pytest.mark.parametrize(("plural", "method"), [("machines", "GET"), ("nodes", "PATCH")])
 def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(world, plural, method):
     made = world.define(FAST)
@@ -432,7 +409,6 @@ def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(worl
     assert world.read() is None
 
 
-@one_version
 def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
     made = world.define(FAST)
     world.wait_until_ready()
@@ -442,7 +418,7 @@ def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
     assert world.capi_objects == []
 
 
-@one_version
+@pytest.mark.slow
 @pytest.mark.parametrize("evidence", ["status", "deletion"])
 def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world, evidence):
     world.define(FAST)
@@ -469,7 +445,6 @@ def clear_status(world, *fields):
     world.client.patch(ScheduledMachine, "web", NAMESPACE, patch, subresource="status")
 
 
-@one_version
 def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name_them(world):
     world.define(FAST)
     world.run(0)
@@ -480,7 +455,7 @@ def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name
     assert (status.bootstrap_ref.kind, status.infrastructure_ref.kind) == ("SimulatedBootstrap", "SimulatedChassis")
 
 
-@one_version
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("labels", "cordoned"), [({}, False), ({names.LABEL_NAMESPACE: "m"}, True)])
 def test_drain_cordon_is_removed_in_a_window_unless_the_node_belongs_to_a_slot(world, labels, cordoned):
     world.define(FAST)

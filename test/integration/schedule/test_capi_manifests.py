@@ -23,16 +23,18 @@ def create_control_plane(world, running, requested):
 
 
 @pytest.mark.requirement("SCHEDULE-80")
-@pytest.mark.matrix(short=2)
+@pytest.mark.matrix
 @pytest.mark.parametrize(
-    ("own", "running", "topology", "requested", "expected"),
+    ("world", "own", "running", "topology", "requested", "expected"),
     [
-        ("1.29.9", "v1.30.1", "v1.31.2", "v1.32.3", "v1.29.9"),
-        (None, "v1.30.1", "v1.31.2", "v1.32.3", "v1.30.1"),
-        (None, None, "v1.31.2", "v1.32.3", "v1.31.2"),
-        (None, None, None, "v1.32.3+k0s.0", "v1.32.3+k0s.0"),
-        (None, 7, "latest", {"major": 1}, SERVER),
+        ("v1beta2", "1.29.9", "v1.30.1", "v1.31.2", "v1.32.3", "v1.29.9"),
+        ("v1beta1", None, "v1.30.1", "v1.31.2", "v1.32.3", "v1.30.1"),
+        ("v1beta2", None, "v1.30.1", "v1.31.2", "v1.32.3", "v1.30.1"),
+        ("v1beta1", None, None, "v1.31.2", "v1.32.3", "v1.31.2"),
+        ("v1beta2", None, None, None, "v1.32.3+k0s.0", "v1.32.3+k0s.0"),
+        ("v1beta2", None, 7, "latest", {"major": 1}, SERVER),
     ],
+    indirect=["world"],
 )
 def test_machine_gets_the_first_valid_version(world, own, running, topology, requested, expected):
     create_control_plane(world, running, requested)
@@ -53,7 +55,6 @@ def test_topology_version_is_used_when_the_control_plane_may_not_be_read(world):
 
 
 @pytest.mark.requirement("SCHEDULE-81")
-@pytest.mark.parametrize("world", ["v1beta2"], indirect=True)
 def test_each_object_gets_its_own_labels_and_annotations(world):
     spec = five_spot.scheduled_machine()["spec"]
     world.define(**{field: spec[field] for field in ("bootstrapSpec", "infrastructureSpec", "machineTemplate")})

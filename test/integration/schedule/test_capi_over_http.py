@@ -20,7 +20,7 @@ from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.testing.quick import QUICK_CLUSTER
 
-pytestmark = [pytest.mark.timeout(240), pytest.mark.slow]
+pytestmark = [pytest.mark.timeout(240), pytest.mark.exhaustive]
 
 
 @pytest.fixture(autouse=True)

@@ -22,6 +22,7 @@ def grant(world):
             world.create(resource, body)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-58")
 def test_lifecycle_needs_exactly_the_cluster_api_permissions():
     decisions = []

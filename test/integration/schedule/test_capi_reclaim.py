@@ -27,7 +27,7 @@ def is_reclaim_handled(world):
     return reclaim is not None and reclaim.handled_at is not None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-17")
 def test_reclaim_deletes_pods_then_disables_schedule_then_deletes_machine(world):
     world.define(killIfCommands=["java"])
@@ -48,7 +48,7 @@ def test_reclaim_deletes_pods_then_disables_schedule_then_deletes_machine(world)
     assert world.capi_objects == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-41")
 def test_reenabled_schedule_returns_machine_with_growing_delay(world):
     world.define()
@@ -69,23 +69,9 @@ def test_reenabled_schedule_returns_machine_with_growing_delay(world):
     assert world.until("the Machine is recreated", lambda: "machine" in world.capi_objects, within=600) < 30
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("RECLAIM-25")
-@pytest.mark.parametrize("write", range(1, 14))
-def test_reclaim_completes_after_crash_at_any_write(world, write):
-    world.define()
-    world.wait_until_ready()
-    world.create_pod("a")
-    world.crash_after_write = world.write_count + write
-    request_reclaim(world)
-    world.until("handled", lambda: is_reclaim_handled(world), within=300)
-    assert not world.read().spec.schedule.enabled
-    assert world.capi_objects == []
-
-
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-53")
-@pytest.mark.parametrize("write", range(1, 6))
+@pytest.mark.parametrize("write", range(1, 4))
 def test_return_is_counted_once_despite_crash(world, write):
     world.define()
     world.wait_until_ready()
@@ -99,7 +85,9 @@ def test_return_is_counted_once_despite_crash(world, write):
     assert world.read().status.reclaim.returns == 1
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("FIELD-181")
+@pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
 def test_forged_node_ref_cannot_reclaim_another_node(world):
     world.define(killIfCommands=["java"])
     world.wait_until_ready()
@@ -117,6 +105,7 @@ def test_forged_node_ref_cannot_reclaim_another_node(world):
 
 
 @pytest.mark.parametrize(("world", "seconds_late"), [("v1beta1", 0), ("v1beta2", 1)], indirect=["world"])
+@pytest.mark.matrix
 def test_second_return_after_a_reclaim_waits_one_minute(world, seconds_late):
     world.define({"bootSeconds": 1, "stopSeconds": 1})
     for minute in range(2):

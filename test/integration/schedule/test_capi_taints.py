@@ -31,6 +31,7 @@ def tainted_world(world):
     return world
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-303")
 def test_invalid_record_of_applied_taints_is_reported(tainted_world):
     record = json.dumps([{"key": "k" * 2000, "effect": "Other"}])
@@ -39,6 +40,7 @@ def test_invalid_record_of_applied_taints_is_reported(tainted_world):
     assert taints(tainted_world) == ["example.com/night=yes"]
 
 
+@pytest.mark.exhaustive
 def test_taints_follow_the_spec(tainted_world):
     assert taints(tainted_world) == ["example.com/night=yes"]
     assert [entry.key for entry in tainted_world.read().status.applied_node_taints] == [NIGHT["key"]]
@@ -69,6 +71,7 @@ def test_foreign_taint_conflict_is_reported_and_other_taints_are_applied(tainted
     assert taints(tainted_world) == ["example.com/gpu=a100"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-60")
 def test_identical_foreign_taint_is_not_adopted(tainted_world):
     set_taints_externally(tainted_world, GPU, NIGHT)
@@ -82,6 +85,8 @@ def test_identical_foreign_taint_is_not_adopted(tainted_world):
     assert taints(tainted_world) == ["example.com/gpu="]
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
 def test_recreated_node_resets_taint_ownership(tainted_world):
     """The machine registers again with its own taint. Ownership recorded for the old Node must not apply."""
     before = tainted_world.node()
@@ -98,6 +103,7 @@ def test_recreated_node_resets_taint_ownership(tainted_world):
     assert tainted_world.read().status.applied_node_taints == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-59")
 def test_concurrently_added_taint_is_kept(tainted_world):
     """The Node changes between read and write, so the write conflicts and is recomputed."""
@@ -116,8 +122,9 @@ def test_concurrently_added_taint_is_kept(tainted_world):
     assert taints(tainted_world) == ["example.com/disk=", "example.com/gpu=", "example.com/night=yes"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-62")
+@pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
 def test_leftover_node_is_cordoned_between_windows_and_restored_on_deletion(tainted_world):
     """Cluster API keeps the Node when the Cluster has no control plane reference. The kubelet may keep running."""
     tainted_world.patch(tainted_world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
@@ -138,6 +145,7 @@ def test_leftover_node_is_cordoned_between_windows_and_restored_on_deletion(tain
     assert not [key for key in node.metadata.annotations if "5spot" in key or "homecluster" in key]
 
 
+@pytest.mark.exhaustive
 def test_old_node_is_restored_when_machine_returns_under_new_name(tainted_world):
     tainted_world.patch(tainted_world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
     tainted_world.set_window(is_open=False)
@@ -155,7 +163,7 @@ def test_old_node_is_restored_when_machine_returns_under_new_name(tainted_world)
     assert ANNOTATION_MACHINE_UID not in old.metadata.annotations
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_reopened_window_removes_own_cordon_but_not_manual_cordon(tainted_world):
     tainted_world.create_pod("kept", app="db")
     tainted_world.run(5)
@@ -170,6 +178,7 @@ def test_reopened_window_removes_own_cordon_but_not_manual_cordon(tainted_world)
     assert tainted_world.node().spec.unschedulable
 
 
+@pytest.mark.slow
 def test_denied_taint_is_reported(tainted_world):
     tainted_world.deny("nodes", methods=("PATCH",))
     tainted_world.edit(nodeTaints=[GPU])

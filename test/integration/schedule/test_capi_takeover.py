@@ -12,6 +12,7 @@ def object_ref(world, kind):
 
 
 @pytest.mark.requirement("SCHEDULE-30")
+@pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
 def test_five_spot_objects_are_adopted_and_later_deleted(world):
     """finos/5-spot sets an owner reference on the Machine, only labels on the other objects, and no annotation."""
     made = world.define()

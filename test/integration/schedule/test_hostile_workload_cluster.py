@@ -114,7 +114,6 @@ def test_token_is_sent_only_to_the_server_of_the_certificate(monkeypatch):
         assert f"Authorization: Bearer {TOKEN}\r\n".encode() in server.requests[0]
 
 
-@pytest.mark.slow
 def test_hanging_clusters_block_neither_other_machines_nor_the_shutdown(control_plane, namespace, monkeypatch):
     """The timeout is longer than the test, so only the isolation lets it finish."""
     monkeypatch.setattr(connection, "_TIMEOUT", 1000.0)

@@ -46,7 +46,7 @@ def attach_a_volume(world):
     world.create(VOLUME_ATTACHMENTS, {"metadata": {"name": "csi-1"}, "spec": spec})
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("block_deletion", "timeout_field", "skip_annotation"),
     [
@@ -68,7 +68,7 @@ def test_deletion_without_timeout_blocks_until_skip_annotation_is_set(
     assert world.node() is None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("block_deletion", "timeout_field"),
     [(create_protected_pod, "nodeDrainTimeout"), (attach_a_volume, "nodeVolumeDetachTimeout")],
@@ -81,7 +81,7 @@ def test_timeout_unblocks_deletion(world, block_deletion, timeout_field):
     assert 300 <= took < 400
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_machine_is_not_reconciled_while_cluster_is_paused_or_missing(world):
     create_machine(world)
     kinds = world.capi.kinds
@@ -100,6 +100,7 @@ def test_machine_is_not_reconciled_while_cluster_is_paused_or_missing(world):
     world.until("gone", lambda: not world.capi_objects, within=60)
 
 
+@pytest.mark.exhaustive
 def test_node_is_untouched_when_cluster_has_no_control_plane_ref(world):
     create_machine(world)
     create_protected_pod(world)

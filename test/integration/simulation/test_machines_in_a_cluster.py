@@ -118,6 +118,7 @@ def test_node_becomes_unknown_forty_seconds_after_power_loss():
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_node_is_ready_and_untainted_after_power_returns():
     async def scenario(world):
         before = await wait_for_ready_status(world, "True")
@@ -160,6 +161,7 @@ def test_an_unchanged_status_is_reported_every_five_minutes():
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_a_hung_kubelet_makes_its_node_unknown_although_the_machine_is_on():
     async def scenario(world):
         await wait_for_ready_status(world, "True")
@@ -173,7 +175,7 @@ def test_a_hung_kubelet_makes_its_node_unknown_although_the_machine_is_on():
     run(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("skew", [-86_400.0, 86_400.0])
 def test_clock_skew_does_not_make_node_unknown(skew):
     async def scenario(world):
@@ -213,6 +215,7 @@ def test_startup_taint_is_removed_after_delay():
     run(scenario, machine(startup_taints=(CILIUM,), startup_taints_clear=10.0))
 
 
+@pytest.mark.exhaustive
 def test_stuck_startup_taint_stays_until_fault_is_cleared():
     async def scenario(world):
         await wait_for_ready_status(world, "True")
@@ -278,7 +281,7 @@ def test_graceful_shutdown_reports_not_ready_before_power_off():
     run(scenario, machine(announce_shutdown=True))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_pending_pod_runs_once_node_is_ready():
     async def scenario(world):
         await world.create(PODS, pod())
@@ -335,7 +338,7 @@ def test_a_cordoned_node_takes_no_new_pods():
     run(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_pod_exits_after_configured_run_time():
     async def scenario(world):
         spec = pod(annotations={RUN_SECONDS: "30", EXIT_CODE: "3"}, restartPolicy="Never")
@@ -347,7 +350,7 @@ def test_pod_exits_after_configured_run_time():
     run(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_exited_pod_is_restarted_by_default():
     async def scenario(world):
         await world.create(PODS, pod(annotations={RUN_SECONDS: "5", EXIT_CODE: "1"}))
@@ -362,6 +365,7 @@ def test_exited_pod_is_restarted_by_default():
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_pod_can_be_configured_to_stay_unready():
     async def scenario(world):
         await world.create(PODS, pod(annotations={READY_SECONDS: "-1"}))
@@ -372,6 +376,7 @@ def test_pod_can_be_configured_to_stay_unready():
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_deleted_pod_is_removed_after_containers_stop():
     async def scenario(world):
         await world.create(PODS, pod(annotations={STOP_SECONDS: "12"}))
@@ -384,7 +389,7 @@ def test_deleted_pod_is_removed_after_containers_stop():
     run(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_pod_is_killed_after_grace_period():
     async def scenario(world):
         await world.create(PODS, pod(annotations={STOP_SECONDS: "600"}, terminationGracePeriodSeconds=20))
@@ -397,6 +402,7 @@ def test_pod_is_killed_after_grace_period():
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_shortened_grace_period_applies_immediately():
     async def scenario(world):
         await world.create(PODS, pod(annotations={STOP_SECONDS: "600"}, terminationGracePeriodSeconds=300))
@@ -409,7 +415,7 @@ def test_shortened_grace_period_applies_immediately():
     run(scenario)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_pods_on_dead_node_are_evicted_and_remain_until_node_is_deleted():
     async def scenario(world):
         await world.create(PODS, pod("patient"))
@@ -445,6 +451,7 @@ def test_pods_on_dead_node_are_evicted_and_remain_until_node_is_deleted():
     run(scenario)
 
 
+@pytest.mark.slow
 def test_untolerated_no_execute_taint_evicts_pod_immediately():
     async def scenario(world):
         await world.create(PODS, pod())
@@ -459,6 +466,7 @@ def test_untolerated_no_execute_taint_evicts_pod_immediately():
     run(scenario)
 
 
+@pytest.mark.exhaustive
 def test_pods_follow_restart_policy_after_reboot():
     async def scenario(world):
         await world.create(PODS, pod("again"))

@@ -58,7 +58,7 @@ def ready(cluster, name):
     return is_ready(cluster.client().get(path(NODES, name=name)))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_machine_powered_on_over_http_becomes_ready_node(cluster, room):
     status, text = http("POST", f"{room.url}/machines/m1/power", {"command": "on", "sender": "me"})
     assert (status, json.loads(text)) == (200, {"machine": "m1", "result": "accepted"})
@@ -118,6 +118,7 @@ def power_on_with_timeout(url, seconds):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("controllers", [True, False])
+@pytest.mark.matrix
 def test_simulators_attach_to_server_through_kubeconfig(tmp_path, controllers):
     with running_api_server() as server:
         kubeconfig = read_kubeconfig(server.kubeconfig)
@@ -189,12 +190,14 @@ def simple_job():
         ("POST", "/machines/m1/power", b"x" * 100_000, 413, "Too Large"),
     ],
 )
+@pytest.mark.matrix
 def test_invalid_request_returns_clear_error(cluster, room, method, url_path, body, status, message):
     found, text = http(method, room.url + url_path, body)
     assert found == status
     assert message in json.loads(text)["error"]
 
 
+@pytest.mark.exhaustive
 def test_power_command_prints_result_and_records_sender(cluster, room):
     done = power(room, "on", "m1", JOB_NAME="m1-startup")
     assert (done.returncode, done.stdout) == (0, "power on m1: accepted\n")
@@ -204,7 +207,7 @@ def test_power_command_prints_result_and_records_sender(cluster, room):
     assert [entry.sender for entry in entries] == ["m1-startup", "pod-1"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("arguments", "environment", "code", "message"),
     [

@@ -51,7 +51,7 @@ FAULTS = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("title", FAULTS)
 def test_job_sends_one_power_command_despite_api_faults(title):
     async def scenario(world):

@@ -24,8 +24,6 @@ class HttpDevice(Device):
         self.wrong_secrets = {"username": USER, "password": "an0ther-secret"}
         self._server = None
         self.address, self.port = "", 0
-        self.responses_to_drop = 0
-        """The number of upcoming commands that take effect but get no response."""
 
     def __enter__(self):
         device = self
@@ -83,10 +81,6 @@ class HttpDevice(Device):
                 status, payload = 429, None
             except RejectedCommandError:
                 status, payload = self.rejection_response()
-        if self.responses_to_drop and method == "POST":
-            self.responses_to_drop -= 1
-            request.close_connection = True
-            return
         data = json.dumps(payload).encode() if payload is not None else b""
         request.send_response(status)
         for name, value in headers.items():

@@ -106,6 +106,7 @@ def test_formatted_duration_passes_validation_and_round_trips(value):
     assert abs(parse_duration(text) - value) <= parse_duration("1us")
 
 
+@pytest.mark.slow
 @given(st.text(alphabet="0123456789.hmsun -", max_size=12) | st.sampled_from(["1h1m", "1us", "1.5s"]))
 def test_every_accepted_duration_can_be_parsed(text):
     is_above_any_limit = re.search("[0-9]{7}[.0-9]*h", text)  # Each field also has a maximum.

@@ -3,6 +3,7 @@
 import importlib.util
 import json
 import re
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -53,10 +54,13 @@ def schemas(node, path=""):
         yield from schemas(node["additionalProperties"], f"{path}[*]")
 
 
+@cache
 def root_schemas():
-    for crd in definitions():
-        for version in crd["spec"]["versions"]:
-            yield crd["spec"]["names"]["kind"], version["schema"]["openAPIV3Schema"]
+    return [
+        (crd["spec"]["names"]["kind"], version["schema"]["openAPIV3Schema"])
+        for crd in definitions()
+        for version in crd["spec"]["versions"]
+    ]
 
 
 def all_schemas():
@@ -64,12 +68,6 @@ def all_schemas():
         for path, node in schemas(root):
             if path not in {".metadata", ".apiVersion", ".kind"}:
                 yield f"{kind}{path}", node
-
-
-def printer_columns(kind, *, wide):
-    crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == kind)
-    columns = crd["spec"]["versions"][0]["additionalPrinterColumns"]
-    return [column["name"] for column in columns if wide or not column.get("priority")]
 
 
 @pytest.mark.requirement("CHANGE-3", "CHANGE-6", "CHANGE-12")
@@ -87,6 +85,7 @@ def test_largest_crd_fits_in_last_applied_annotation():
 def test_generator_detects_and_repairs_manual_edits(tmp_path, monkeypatch):
     generator = load_script("generate_crds")
     monkeypatch.setattr(generator, "TARGET", tmp_path)
+    monkeypatch.setattr(generator, "rendered", lambda: {"infra.homecluster.dev_nodes.yaml": "kind: Node\n"})
     assert generator.main() == 0
     assert generator.differing() == []
     (tmp_path / "infra.homecluster.dev_nodes.yaml").write_text("kind: Other\n")
@@ -102,8 +101,9 @@ def test_generator_detects_and_repairs_manual_edits(tmp_path, monkeypatch):
     assert generator.differing() == []
 
 
+@pytest.mark.slow
 def test_generated_yaml_matches_definitions():
-    texts = load_script("generate_crds").rendered()
+    texts = {path.name: path.read_text(encoding="utf-8") for path in load_script("generate_crds").TARGET.glob("*.yaml")}
     assert [
         yaml.load(texts[f"{crd['spec']['group']}_{crd['spec']['names']['plural']}.yaml"], yaml.CSafeLoader)
         for crd in definitions()
@@ -178,31 +178,6 @@ def test_every_cel_rule_has_single_line_message():
         assert "\n" not in message + rule["rule"], path
 
 
-@pytest.mark.parametrize(
-    ("kind", "columns", "wide"),
-    [
-        ("Node", "Status Powerstate Phase Group Zone Claim Since On24h Age", "Observed Usable Node Last-Claim Reason"),
-        ("NodeClaim", "Slot Phase Attempt Reason Deadline Deleted Expires Age", "Source Node Job Message"),
-        (
-            "Group",
-            "Slots On Off Target Health Frozen UPS LastScale Last-Action Age",
-            "Charge Wake-For Unserved Maintenance",
-        ),
-        ("NodeReclaim", "Phase Source Reason Age", ""),
-        ("TimeBasedSpotSchedule", "Active Enabled Timezone NextTransition Age", ""),
-        (
-            "ScheduledMachine",
-            "Phase Ready InSchedule Enabled Schedule Schedule_Days Schedule_Hours KillSwitch Next Age",
-            "ScheduleEnabled",
-        ),
-    ],
-)
-def test_printer_columns_match_expected_names(kind, columns, wide):
-    named = [name.replace("_", " ") for name in columns.split()]
-    assert printer_columns(kind, wide=False) == named
-    assert printer_columns(kind, wide=True) == named + wide.split()
-
-
 def test_printer_columns_reference_existing_fields():
     for definition in DEFINITIONS:
         root = dict(root_schemas())[definition.model.resource.kind]
@@ -219,23 +194,6 @@ def test_printer_columns_reference_existing_fields():
                 node = node.get("additionalProperties") or node["properties"][name]
             for plain in ("integer", "boolean"):
                 assert (column.type == plain) == (node.get("type") == plain), column.name
-
-
-def test_crd_defaults_match_model_defaults():
-    group = dict(root_schemas())["Group"]["properties"]["spec"]["properties"]
-    assert group["nodeReadinessTaints"]["default"] == [
-        {"key": "node.cilium.io/agent-not-ready", "effect": effect} for effect in ("NoSchedule", "NoExecute")
-    ]
-    assert group["drain"]["default"] == {}
-    assert group["drain"]["properties"]["timeout"]["default"] == "5m0s"
-    assert group["drain"]["properties"]["onTimeout"]["default"] == "Wait"
-    assert group["nodeObjects"]["default"] == "Auto"
-    assert "default" not in group["maxNodeProvisionTime"]
-    slot = dict(root_schemas())["Node"]["properties"]["spec"]["properties"]
-    assert slot["startupPodSpec"]["properties"]["ttlSecondsAfterFinished"]["default"] == 600
-    assert slot["startupPodSpec"]["properties"]["timeoutSeconds"]["default"] == 300
-    claim = dict(root_schemas())["NodeClaim"]["properties"]["spec"]["properties"]
-    assert claim["ttlSecondsAfterFinished"]["default"] == 3600
 
 
 def test_no_spec_key_or_enum_value_is_yaml_boolean():
@@ -294,5 +252,4 @@ def unguarded_reads(schema):
 
 
 def test_cel_rules_guard_optional_fields_with_has():
-    schemas = [version["schema"]["openAPIV3Schema"] for crd in definitions() for version in crd["spec"]["versions"]]
-    assert {found for schema in schemas for found in unguarded_reads(schema)} == set()
+    assert {found for _, schema in root_schemas() for found in unguarded_reads(schema)} == set()

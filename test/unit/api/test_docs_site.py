@@ -16,6 +16,7 @@ def run_python(*arguments):
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.slow
 def test_site_builds_strictly_and_loads_no_external_resources(tmp_path):
     run_python("-m", "mkdocs", "build", "--strict", f"--site-dir={tmp_path}")
     foreign = re.compile(r"""(?:<(?!a )\w+ [^>]*\b(?:src|href)=|url\(|@import )["']?(?:https?:)?//[\w.]+""")
@@ -28,6 +29,7 @@ def test_site_builds_strictly_and_loads_no_external_resources(tmp_path):
     assert "<title>CLI reference" in (tmp_path / "reference/cli.html").read_text("utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CHANGE-11")
 def test_cli_reference_is_up_to_date():
     run_python("hack/generate_cli.py", "--check")

@@ -7,11 +7,10 @@ from pathlib import Path
 import pytest
 
 from homelab_api import names, v2alpha1
-from homelab_api.crd import DEFINITIONS, field_descriptions
+from homelab_api.crd import DEFINITIONS
 from homelab_api.fivespot import v1beta1
 from homelab_api.meta import KubeObject
 from homelab_api.spotschedules import v1alpha1 as spotschedules
-from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.phase import RULES
 from homelab_autoscaler.schedule.table import SCHEDULE_RULES
@@ -30,6 +29,11 @@ def generator():
     return module
 
 
+@pytest.fixture(scope="module")
+def api_page(generator):
+    return generator.api_page()
+
+
 @pytest.mark.requirement("CHANGE-5", "CHANGE-9", "CHANGE-16")
 def test_committed_docs_are_up_to_date(generator):
     assert generator.differing() == [], "run hack/generate_docs.py and commit what it writes"
@@ -37,6 +41,7 @@ def test_committed_docs_are_up_to_date(generator):
 
 def test_generator_check_detects_stale_page(generator, tmp_path, monkeypatch):
     monkeypatch.setattr(generator, "DOCS", tmp_path)
+    monkeypatch.setattr(generator, "rendered", lambda: {"design/decision-rules.md": "generated\n"})
     monkeypatch.setattr("sys.argv", ["generate_docs.py"])
     assert generator.main() == 0
     assert generator.differing() == []
@@ -63,24 +68,23 @@ def test_decision_table_page_lists_every_rule(generator):
 
 
 @pytest.mark.requirement("CHANGE-6")
-def test_api_reference_lists_every_field_of_every_kind(generator):
-    page = generator.api_page()
+def test_api_reference_lists_every_field_of_every_kind(api_page):
     types = [*vars(v2alpha1).values(), *vars(v1beta1).values(), *spotschedules.KINDS]
     kinds = {kind for kind in types if isinstance(kind, type) and issubclass(kind, KubeObject)}
     assert {definition.model for definition in DEFINITIONS} == kinds
     for kind in kinds:
         for part in ("spec", "status"):
             for field in kind.model_fields[part].annotation.model_fields.values():
-                assert f"| `{field.alias}` |" in page, f"{kind.__name__}.{part}.{field.alias}"
+                assert f"| `{field.alias}` |" in api_page, f"{kind.__name__}.{part}.{field.alias}"
 
 
-def test_api_reference_lists_every_nested_field(generator):
+def test_api_reference_lists_every_nested_field(api_page):
     def field_names(schema):
         for name, field in schema.get("items", schema).get("properties", {}).items():
             yield name
             yield from field_names(field)
 
-    listed = set(re.findall(r"^\| `(?:\S+\.)?(\w+)` \|", generator.api_page(), re.MULTILINE))
+    listed = set(re.findall(r"^\| `(?:\S+\.)?(\w+)` \|", api_page, re.MULTILINE))
     for definition in DEFINITIONS:
         root = definition.to_json()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
         assert {*field_names(root["spec"]), *field_names(root["status"])} <= listed
@@ -93,24 +97,16 @@ def test_schedule_table_page_lists_every_rule_and_input(generator):
         assert f"\n- `{name}`: " in page
 
 
-def test_field_description_comes_from_attribute_docstring():
-    described = field_descriptions(Group.model_fields["status"].annotation)
-    assert described["slots"] == "Number of slots in the pool."
-    assert described["on"] == "Number of machines with a kubelet heartbeat, whether Ready or not."
-
-
-def test_api_reference_lists_every_label_annotation_and_taint(generator):
-    page = generator.api_page()
+def test_api_reference_lists_every_label_annotation_and_taint(api_page):
     for name, value in [*vars(names).items(), *vars(v1beta1).items()]:
         if name.isupper() and not name.startswith("_") and isinstance(value, str) and "/" in value:
-            assert f"| `{value}` |" in page or value in page.splitlines(), name
+            assert f"| `{value}` |" in api_page or value in api_page.splitlines(), name
 
 
-def test_api_reference_describes_every_enum_value(generator):
-    page = generator.api_page()
+def test_api_reference_describes_every_enum_value(api_page):
     for words in importlib.import_module("reference_pages.api_reference").ENUMS:
         for entry in words:
-            assert f"- `{entry.value}`: " in page, entry
+            assert f"- `{entry.value}`: " in api_page, entry
 
 
 def test_settings_page_lists_every_setting_with_default(generator):

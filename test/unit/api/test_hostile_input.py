@@ -169,6 +169,7 @@ def test_schedule_with_too_many_windows_gives_one_validation_error():
     assert [fault.field for fault in validate_spec(machine.spec)] == ["spec.schedule.windows"]
 
 
+@pytest.mark.slow
 def test_stored_object_with_many_invalid_values_keeps_the_valid_ones():
     spec = {"slotRef": {"name": "m"}, "schedule": {"daysOfWeek": [1] * 20_000 + ["mon", 1]}, "mode": "x" * SIZE}
     machine = ScheduledMachine.from_json({"metadata": {"resourceVersion": "1"}, "spec": spec})

@@ -43,15 +43,19 @@ REPORTING_PACKAGES = (
 )
 
 
-def parse_sources():
-    for package in REPORTING_PACKAGES:
-        for path in sorted((ROOT / "homelab_autoscaler" / package).rglob("*.py")):
-            yield path, ast.parse(path.read_text(encoding="utf-8"))
+@pytest.fixture(scope="module")
+def sources():
+    """The path and all syntax nodes of each module that reports reasons."""
+    return [
+        (path, list(ast.walk(ast.parse(path.read_text(encoding="utf-8")))))
+        for package in REPORTING_PACKAGES
+        for path in sorted((ROOT / "homelab_autoscaler" / package).rglob("*.py"))
+    ]
 
 
-def event_reasons(path, tree):
+def event_reasons(path, nodes):
     """Yield the constants of modules named events.py and the literal reasons in `event` calls."""
-    for node in ast.walk(tree):
+    for node in nodes:
         match node:
             case ast.AnnAssign(value=ast.Constant(value=str(text))) if path.name == "events.py":
                 yield text
@@ -59,9 +63,9 @@ def event_reasons(path, tree):
                 yield text
 
 
-def condition_reasons(tree):
+def condition_reasons(nodes):
     """Yield (condition type, reason) for each `new_condition` call that has both as literals."""
-    for node in ast.walk(tree):
+    for node in nodes:
         match node:
             case ast.Call(
                 func=ast.Name(id="new_condition"),
@@ -91,13 +95,14 @@ def test_every_reason_and_condition_has_an_anchor():
 
 
 @pytest.mark.requirement("CHANGE-4")
-def test_every_event_has_an_anchor():
-    used = {text for path, tree in parse_sources() for text in event_reasons(path, tree)}
+def test_every_event_has_an_anchor(sources):
+    used = {text for path, nodes in sources for text in event_reasons(path, nodes)}
     assert without_anchor(used) == set(), HOW_TO_ADD
 
 
-def test_every_condition_reason_has_an_anchor_and_is_listed_with_its_condition():
-    pairs = {pair for _, tree in parse_sources() for pair in condition_reasons(tree)}
+@pytest.mark.slow
+def test_every_condition_reason_has_an_anchor_and_is_listed_with_its_condition(sources):
+    pairs = {pair for _, nodes in sources for pair in condition_reasons(nodes)}
     pairs |= {(kind, reason) for kind in ("Observed", "KubeletAlive") for reason in POWER_REASONS.values()}
     assert without_anchor(reason for _, reason in pairs) == set(), HOW_TO_ADD
     assert {
@@ -105,9 +110,9 @@ def test_every_condition_reason_has_an_anchor_and_is_listed_with_its_condition()
     } == set()
 
 
-def referenced_members(tree, enum_name):
+def referenced_members(nodes, enum_name):
     """Return the names of the enum's members that a module references."""
-    return {node.attr for node in ast.walk(tree) if isinstance(node, ast.Attribute) and is_named(node.value, enum_name)}
+    return {node.attr for node in nodes if isinstance(node, ast.Attribute) and is_named(node.value, enum_name)}
 
 
 def is_named(node, name):
@@ -117,8 +122,8 @@ def is_named(node, name):
 @pytest.mark.parametrize(
     "words", [MachineReason, MachineCondition, MachinePhase], ids=["reasons", "conditions", "phases"]
 )
-def test_every_schedule_enum_member_is_used(words):
-    used = {name for _, tree in parse_sources() for name in referenced_members(tree, words.__name__)}
+def test_every_schedule_enum_member_is_used(sources, words):
+    used = {name for _, nodes in sources for name in referenced_members(nodes, words.__name__)}
     assert {entry.name for entry in words} - used == set(), "remove the enum members that no code uses"
 
 
@@ -143,6 +148,6 @@ def test_scan_detects_condition_and_event_reasons():
         "new_condition(SlotCondition.UNKNOWN_GROUP, True, 'NoGroupLabel', 'text')\n"
         "recorder.event(slot, 'Normal', 'Hello', 'text')"
     )
-    assert list(condition_reasons(tree)) == [("UnknownGroup", "NoGroupLabel")]
-    assert list(event_reasons(Path("slot.py"), tree)) == ["Hello"]
-    assert list(event_reasons(Path("events.py"), ast.parse("A: Final = 'ClaimReady'"))) == ["ClaimReady"]
+    assert list(condition_reasons(ast.walk(tree))) == [("UnknownGroup", "NoGroupLabel")]
+    assert list(event_reasons(Path("slot.py"), ast.walk(tree))) == ["Hello"]
+    assert list(event_reasons(Path("events.py"), ast.walk(ast.parse("A: Final = 'ClaimReady'")))) == ["ClaimReady"]

@@ -8,6 +8,7 @@ The scan sees `.status` only on names that contain slot, group, pool or machine,
 
 import ast
 from collections import defaultdict
+from functools import cache
 from importlib.resources import files
 
 import pytest
@@ -155,6 +156,11 @@ SINGLE_WRITER_CALLS = (
 )
 
 
+@cache
+def all_nodes(tree):
+    return list(ast.walk(tree))
+
+
 @pytest.fixture(scope="module")
 def find():
     """Return a function that runs a scan on all decision code and maps each result to the files that have it."""
@@ -174,7 +180,8 @@ def find():
                 found[result].add(path)
         return found
 
-    return run
+    yield run
+    all_nodes.cache_clear()
 
 
 def last_name(node):
@@ -188,7 +195,7 @@ def last_name(node):
 
 
 def history_accesses(tree):
-    for node in ast.walk(tree):
+    for node in all_nodes(tree):
         match node:
             case ast.Attribute(attr=name) | ast.keyword(arg=name) if name in HISTORY:
                 yield name
@@ -200,8 +207,8 @@ def history_accesses(tree):
 
 def status_accesses(tree):
     """Yield the status fields that are accessed directly or through a local alias. `*` means the whole status."""
-    parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
-    for node in ast.walk(tree):
+    parents = {child: node for node in all_nodes(tree) for child in ast.iter_child_nodes(node)}
+    for node in all_nodes(tree):
         if isinstance(node, ast.Attribute) and node.attr == "status":
             name = last_name(node.value).lower()
             if any(word in name for word in ("slot", "group", "pool", "machine")):
@@ -230,7 +237,7 @@ def alias_accesses(function, alias, parents):
 
 def condition_reads(tree):
     """Yield the condition types that the code looks up on an object or uses in a comparison."""
-    for node in ast.walk(tree):
+    for node in all_nodes(tree):
         match node:
             case ast.Call(func=ast.Attribute(attr="condition"), args=[operand]):
                 yield from condition_constants(operand)
@@ -248,8 +255,8 @@ def condition_constants(operand):
 
 def written_keys(tree):
     """Yield the keys of dictionary literals and of item assignments. `model_copy(update=...)` writes nothing."""
-    copies = {node.value for node in ast.walk(tree) if isinstance(node, ast.keyword) and node.arg == "update"}
-    for node in ast.walk(tree):
+    copies = {node.value for node in all_nodes(tree) if isinstance(node, ast.keyword) and node.arg == "update"}
+    for node in all_nodes(tree):
         match node:
             case ast.Dict(keys=keys) if node not in copies:
                 yield from (key.value for key in keys if isinstance(key, ast.Constant))
@@ -259,7 +266,7 @@ def written_keys(tree):
 
 def method_calls(tree):
     """Yield `method(first_argument)` for each method call whose first argument is a name."""
-    for node in ast.walk(tree):
+    for node in all_nodes(tree):
         match node:
             case ast.Call(func=ast.Attribute(attr=method), args=[ast.Name(id=argument), *_]):
                 yield f"{method}({argument})"
@@ -267,7 +274,7 @@ def method_calls(tree):
 
 def claim_transitions(tree):
     """Yield the target phase of each call that changes the phase of a claim."""
-    for node in ast.walk(tree):
+    for node in all_nodes(tree):
         match node:
             case ast.Call(func=ast.Attribute(attr="transition"), args=[_, ast.Attribute(attr=phase), *_]):
                 yield phase
@@ -275,7 +282,7 @@ def claim_transitions(tree):
 
 def system_clock_reads(tree):
     """Yield each use of the system clock through `datetime` or `time`."""
-    for node in ast.walk(tree):
+    for node in all_nodes(tree):
         match node:
             case ast.Attribute(value=owner, attr="now" | "utcnow" | "today") if last_name(owner) in {
                 "datetime",
@@ -391,6 +398,6 @@ def test_scan_detects_condition_reads(code, seen):
 
 
 def test_only_the_status_writer_computes_the_display_status(find):
-    found = find(lambda tree: (node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)))
+    found = find(lambda tree: (node.module for node in all_nodes(tree) if isinstance(node, ast.ImportFrom)))
     (importer,) = found["homelab_autoscaler.lifecycle.status.display_status"]
     assert importer.endswith("lifecycle/status/writer.py")

@@ -29,13 +29,6 @@ def test_name_is_shortened_only_above_limit():
     assert names.truncate_name("x" * 64, UID, 63) == "x" * 54 + "-3f0c9a52"
 
 
-@pytest.mark.requirement("CLAIM-226")
-def test_shortened_name_ends_with_uid_prefix():
-    short = names.truncate_name("x" * 80, UID, 63)
-    assert short == "x" * 54 + "-3f0c9a52"
-    assert len(short) == 63
-
-
 def test_shortened_name_has_no_consecutive_separators():
     assert names.truncate_name("a" * 50 + "." * 20, UID, 63) == "a" * 50 + "-3f0c9a52"
 

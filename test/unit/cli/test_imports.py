@@ -23,7 +23,7 @@ COMMAND = [
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.timeout(240)
 def test_running_operator_loads_no_driver_library_simulator_or_generated_model(control_plane, namespace, tmp_path):
     control_plane.install_crds(CRDS)
@@ -69,6 +69,7 @@ def test_agent_startup_loads_no_large_library(tmp_path):
     assert loaded & large == set()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("module", ["cli.commands.status", "power.run", "power.drivers.redfish", "runtime.manager"])
 def test_short_lived_commands_do_not_load_the_http_server(module):
     code = f"import sys, homelab_autoscaler.{module}; sys.exit('aiohttp' in sys.modules)"

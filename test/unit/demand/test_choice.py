@@ -178,6 +178,7 @@ def test_choice_is_as_good_as_trying_every_assignment():
             assert score(targets) == score(best), seed
 
 
+@pytest.mark.slow
 def test_choice_ignores_pod_order_and_adds_nothing_while_its_machines_boot():
     for seed, size in product(range(6), [(15, 8), (100, 40)]):
         pods, machines = random_problem(seed, *size)
@@ -187,7 +188,7 @@ def test_choice_ignores_pod_order_and_adds_nothing_while_its_machines_boot():
         assert woken(pods, booting) == [], seed
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_5000_pods_on_1000_machines_need_few_checks_for_each_pod(monkeypatch):
     checks, check = [], packing.why_full
     monkeypatch.setattr(packing, "why_full", lambda *arguments: checks.append(None) or check(*arguments))
@@ -209,6 +210,7 @@ def test_index_agrees_with_the_fit_check():
         assert list(members(index.candidates(needs))) == fitting, case.name
 
 
+@pytest.mark.slow
 def test_pods_with_thousands_of_host_ports_do_not_stall_the_choice():
     ports = [[{"hostPort": 100 * number + offset} for offset in range(1, 101)] for number in range(110)]
     pods = [pending(f"p{number}", containers=[{"ports": entries}]) for number, entries in enumerate(ports)]

@@ -103,6 +103,7 @@ def test_volume_restricts_the_nodes(phase, volume, may_fit, certainly_fits):
     assert "".join(name for name in "ab" if not why_uncertain(needs, machine(name).room)) == certainly_fits
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIT-4")
 def test_summary_of_a_distinct_pod_stays_within_its_share_of_the_memory_bar():
     def running(number):

@@ -90,6 +90,7 @@ def test_committed_roles_are_up_to_date():
 def test_generator_detects_stale_role(monkeypatch, tmp_path):
     generator = load_hack_script("generate_rbac")
     monkeypatch.setattr(generator, "CONFIG", tmp_path / "config")
+    monkeypatch.setattr(generator, "rendered", lambda: {tmp_path / "config" / "rbac" / "role.yaml": "kind: Role\n"})
     monkeypatch.setattr("sys.argv", ["generate_rbac.py", "--check"])
     assert generator.main() == 1
     monkeypatch.setattr("sys.argv", ["generate_rbac.py"])

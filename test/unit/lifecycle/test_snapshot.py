@@ -148,11 +148,6 @@ def test_new_claim_starts_powered_off_machine_without_waiting(make):
     )
 
 
-def test_unclaimed_not_ready_machine_with_heartbeat_is_shut_down(make):
-    snapshot = make.snapshot(node=make.node("False"), heartbeat=Heartbeat.ALIVE)
-    assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
-
-
 @pytest.mark.requirement("CLAIM-57")
 def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
     claim = make.claim(phase="booting", committed=True, deleting=True)

@@ -257,6 +257,7 @@ def test_unclaimed_machine_that_may_be_on_is_shut_down_unless_blocked():
             assert next_event(inputs) is STOP
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-3")
 def test_claim_name_and_uid_do_not_affect_decision():
     for inputs in EVERY_INPUT:

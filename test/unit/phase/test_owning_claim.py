@@ -96,6 +96,7 @@ some_claims = st.lists(
 )
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-25")
 @given(some_claims, st.randoms())
 def test_owning_claim_does_not_depend_on_list_order(claims, random):
@@ -103,6 +104,7 @@ def test_owning_claim_does_not_depend_on_list_order(claims, random):
     assert find_owning_claim(claims) == find_owning_claim(shuffled)
 
 
+@pytest.mark.exhaustive
 @given(some_claims)
 def test_superseding_extra_claims_leaves_at_most_one_active(claims):
     extras = superseded_claims(claims)

@@ -43,6 +43,7 @@ PROJECT = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ids", "expected"), [(["A-1"], {"test_both"}), (["A-2", "A-10"], {"test_both", "test_module", "test_method"})]
 )
@@ -52,6 +53,7 @@ def test_requirement_option_runs_only_the_marked_tests(run_pytest, ids, expected
     assert set(re.findall(r"^PASSED .*::(\w+)$", result.stdout, re.MULTILINE)) == expected
 
 
+@pytest.mark.slow
 def test_requirement_option_rejects_an_unknown_id(run_pytest):
     result = run_pytest("requirement_marker", PROJECT, "--requirement=A-3")
     assert result.returncode == pytest.ExitCode.USAGE_ERROR

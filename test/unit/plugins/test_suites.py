@@ -3,6 +3,8 @@
 import re
 from collections import Counter
 
+import pytest
+
 SOURCE = """
 import pytest
 
@@ -31,6 +33,7 @@ def passed(run_pytest, suite, source=SOURCE):
     return re.findall(r"^PASSED .*::(\w+)(\S*)$", result.stdout, re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_each_case_is_in_exactly_one_suite(run_pytest):
     suites = [passed(run_pytest, suite) for suite in ("short", "slow", "exhaustive")]
     assert [Counter(name for name, _ in cases) for cases in suites] == [
@@ -41,6 +44,7 @@ def test_each_case_is_in_exactly_one_suite(run_pytest):
     assert len(set().union(*suites)) == 87
 
 
+@pytest.mark.slow
 def test_matrix_sample_stays_the_same_when_the_test_is_renamed(run_pytest):
     before = passed(run_pytest, "short")
     after = passed(run_pytest, "short", SOURCE.replace("test_matrix", "test_renamed_matrix"))

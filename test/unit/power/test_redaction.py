@@ -94,11 +94,13 @@ def shown(lines):
     return re.sub(rf"{re.escape(REDACTED)}|{re.escape(WITHHELD)}|[\W_]", "", "".join(lines))
 
 
+@pytest.mark.exhaustive
 @given(PASSWORDS, st.sampled_from(ENCODINGS))
 def test_no_part_of_an_echoed_password_is_shown_in_any_encoding(password, encode):
     assert shown(redactor(password=password).clean([encode(password)])) == ""
 
 
+@pytest.mark.exhaustive
 @given(PASSWORDS, st.lists(st.integers(0, 24), max_size=4))
 def test_password_that_is_split_across_fields_is_not_shown(password, cuts):
     edges = [0, *sorted(cuts), len(password)]
@@ -151,6 +153,7 @@ def test_secret_that_the_job_does_not_know_is_removed_by_its_shape(secret):
     assert Redactor().quote(f"Got {secret} instead") == f" (Got {REDACTED} instead)"
 
 
+@pytest.mark.exhaustive
 @given(
     st.lists(
         st.text(st.characters(max_codepoint=255))

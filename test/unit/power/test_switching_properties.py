@@ -210,6 +210,7 @@ HUNG = scripts(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("examples", [100, pytest.param(5000, marks=pytest.mark.exhaustive)])
 @pytest.mark.parametrize(
     ("check", "strategy"),

@@ -148,6 +148,7 @@ def test_late_deletion_does_not_remove_a_newer_claim_with_the_same_name(make_cla
     assert [claim.uid for claim in index.claims_of(SLOT)] == ["new"]
 
 
+@pytest.mark.slow
 def test_overlay_is_empty_after_each_claim_is_created_and_deleted(make_claim, make_slot):
     """No API response stays in the index, whether the watch events arrive before, between or after them."""
     index = PoolIndex()

@@ -15,6 +15,7 @@ ROOT = Path(__file__).resolve().parents[3]
 SERVICE = pb.DESCRIPTOR.services_by_name["CloudProvider"]
 
 
+@pytest.mark.exhaustive
 def test_generated_code_matches_the_proto_files():
     command = [sys.executable, "hack/generate_proto.py", "--check"]
     result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=100, check=False)

@@ -15,12 +15,14 @@ def run_chart_check(root):
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.slow
 @pytest.mark.requirement("CHANGE-8")
 def test_committed_chart_is_up_to_date():
     result = run_chart_check(ROOT)
     assert result.returncode == 0, result.stderr
 
 
+@pytest.mark.slow
 def test_check_reports_component_missing_from_chart(tmp_path):
     for folder in ("hack", "config"):
         shutil.copytree(ROOT / folder, tmp_path / folder)

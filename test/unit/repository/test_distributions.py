@@ -6,6 +6,7 @@ import sys
 import sysconfig
 import tomllib
 import zipfile
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,7 @@ def read_project(folder):
 
 @pytest.fixture(scope="module")
 def build_wheel(tmp_path_factory):
+    @cache
     def build(folder):
         directory = tmp_path_factory.mktemp("wheel")
         command = [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", directory]
@@ -51,6 +53,7 @@ def run_operator_wheel(build_wheel, tmp_path_factory):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CONTENTS)
 def test_wheel_contains_only_its_own_packages(build_wheel, name):
     folder, packages = CONTENTS[name]
@@ -74,6 +77,7 @@ def test_distributions_share_one_version_and_pin_each_other():
         assert not [needed for needed in projects[name]["dependencies"] if needed.startswith(("homelab", "kube-"))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["demo", "sandbox"])
 def test_command_without_simulation_package_prints_install_hint(run_operator_wheel, command):
     result = run_operator_wheel(command)
@@ -84,7 +88,7 @@ def test_command_without_simulation_package_prints_install_hint(run_operator_whe
     assert result.stdout == ""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("arguments", [(), ("demo",), ("sandbox",), ("manager",)], ids=" ".join)
 def test_help_works_without_simulation_package(run_operator_wheel, arguments):
     result = run_operator_wheel(*arguments, "--help")

@@ -62,6 +62,7 @@ def build(tmp_path, *flags, **variables):
     return subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.slow
 def test_build_passes_platform_and_pip_secrets_to_first_working_engine(tmp_path):
     for name, text in {"docker": "#!/bin/sh\nexit 1", "buildah": FAKE_ENGINE_SCRIPT, "ca.crt": "authority"}.items():
         (tmp_path / name).write_text(text)

@@ -44,7 +44,7 @@ def mirror(tmp_path):
         server.shutdown()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("pip_conf", "variables"),
     [

@@ -404,7 +404,7 @@ def test_default_identities_are_unique():
     assert LeaderElectionOptions(name="x").identity != LeaderElectionOptions(name="x").identity
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-35", "FIELD-83")
 def test_occasional_renewal_timeout_does_not_lose_leadership(server, clock, candidate):
     """The renewal is committed, but the client times out after half of the renew deadline."""

@@ -25,6 +25,7 @@ def machine(schedule, override=None, generation=1, **spec):
 
 @pytest.mark.requirement("SCHEDULE-4")
 @pytest.mark.parametrize("number", range(60))
+@pytest.mark.matrix
 def test_cached_evaluation_equals_fresh_one(number):
     rng = random.Random(f"{random_schedules.SEED}/{number}")
     zone = rng.choice(random_schedules.distinct_zones())

@@ -90,7 +90,7 @@ def compare_with_reference(zone, near, number):
     check(near - 7 * DAY, 14 * 24, HOUR)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("part", range(PARTS))
 def test_window_follows_wall_clock_around_offset_changes(part):
@@ -108,7 +108,7 @@ def test_window_follows_wall_clock_around_offset_changes(part):
     assert checked
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-1")
 @pytest.mark.parametrize("shift", UNUSUAL_SHIFTS, ids=lambda shift: shift.zone)
 def test_window_follows_wall_clock_around_unusual_offset_changes(shift):
@@ -118,6 +118,7 @@ def test_window_follows_wall_clock_around_unusual_offset_changes(shift):
         check_random_schedule(shift.zone, shift.at, schedule)
 
 
+@pytest.mark.exhaustive
 def test_window_follows_wall_clock_in_zones_with_fixed_offset():
     changed = {shift.zone for members in transitions_by_kind().values() for shift in members}
     fixed_offset_zones = [zone for zone in distinct_zones() if zone not in changed]

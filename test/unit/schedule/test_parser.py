@@ -485,6 +485,7 @@ NEARLY_VALID_TEXT = st.text(alphabet="montuewdhfrisa-,+ 0123456789:/TZ.smh\t\n٩
 TEXT = st.one_of(st.text(max_size=24), NEARLY_VALID_TEXT)
 
 
+@pytest.mark.exhaustive
 @settings(max_examples=200)
 @given(TEXT)
 @example("5\u0661m")
@@ -504,6 +505,7 @@ def test_any_text_gives_duration_up_to_one_day_or_default(text):
         assert found == DEFAULT_DURATION
 
 
+@pytest.mark.exhaustive
 @settings(max_examples=300)
 @given(
     st.fixed_dictionaries(

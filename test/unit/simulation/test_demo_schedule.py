@@ -19,6 +19,7 @@ def test_window_opens_next_tuesday_evening_at_least_one_hour_ahead():
         assert timedelta(hours=1) <= opens - now <= timedelta(days=7, hours=2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("factor", [1, 20, 200])
 def test_schedule_opens_at_that_time_and_closes_twelve_hours_later(factor):
     for now in START_TIMES[::5]:

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -33,6 +34,7 @@ def assert_consistent(machine):
         assert powers[-1] is machine.power
 
 
+@pytest.mark.exhaustive
 @example(steps=[61.0, "off", "on", 1.0], initially_on=True)
 @example(steps=[61.0, "off", 1.0, "on", 1.0], initially_on=True)
 @settings(max_examples=150, deadline=None)

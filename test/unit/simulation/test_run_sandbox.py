@@ -4,7 +4,6 @@ from homelab_autoscaler.cli.errors import UsageError
 from homelab_simulation.run_sandbox import SandboxFlags, run
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("flags", "message"),
     [

@@ -52,6 +52,7 @@ def test_wake_on_lan_prints_policies_and_namespaces():
     assert [body["metadata"]["name"] for body in objects if body["kind"] == "Namespace"] == ["lab", "den"]
 
 
+@pytest.mark.slow
 def test_crds_prints_every_crd():
     kinds = {
         "Group",

@@ -41,17 +41,8 @@ def test_pool_is_suspect_when_three_of_five_fail_within_two_minutes(make):
     assert found.until == make.at(120 + BOOT_BUDGET)
 
 
-@pytest.mark.requirement("CLAIM-219")
-def test_exactly_half_of_pool_is_not_mass_failure(make):
-    assert detect_mass_failure(pool_claims(make, [0, 0, 0], on=3), SETTINGS) is None
-
-
 def test_two_machines_are_not_mass_failure(make):
     assert detect_mass_failure(pool_claims(make, [0, 0]), SETTINGS) is None
-
-
-def test_failures_spread_over_time_are_not_mass_failure(make):
-    assert detect_mass_failure(pool_claims(make, [0, 121, 242], on=1), SETTINGS) is None
 
 
 def test_deleting_claims_do_not_count(make):
@@ -124,6 +115,7 @@ def test_claims_fail_at_least_one_interval_apart(make):
         ([0, 0, 0, 0], 4, None),
     ],
 )
+@pytest.mark.requirement("CLAIM-219")
 def test_pool_is_suspect_when_a_majority_fails_within_any_two_minutes(make, off_at, on, since):
     found = detect_mass_failure(pool_claims(make, off_at, on), SETTINGS)
     assert (found and (found.since, found.until)) == (

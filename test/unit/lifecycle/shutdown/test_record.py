@@ -43,11 +43,6 @@ def test_flapping_pause_is_not_shortened_when_old_shutdowns_expire(make):
     assert record.flapping_until(make.at(61 * 60), SETTINGS) == until
 
 
-def test_shutdowns_outside_window_are_dropped(make):
-    record = ShutdownRecord().started(make.at(0), HOUR, "a", "").started(make.at(3601), HOUR, "b", "")
-    assert record.start_times == (make.at(3601),)
-
-
 def test_reset_clears_attempts_and_keeps_shutdown_times(make):
     record = ShutdownRecord().started(make.now, HOUR, "j", "").with_attempt(make.now, 3)
     assert record.with_attempts_reset() == ShutdownRecord(

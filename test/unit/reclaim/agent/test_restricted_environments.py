@@ -60,6 +60,7 @@ def run_restricted(no_events_reason):
     return run
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("wrapper", "reason"),
     [
@@ -87,6 +88,7 @@ def test_unprivileged_user_finds_processes_by_events_or_polling():
     assert "found: True" in result.stdout
 
 
+@pytest.mark.exhaustive
 def test_agent_detects_isolated_pid_namespace(run_restricted):
     output = run_restricted("unshare", "--pid", "--fork", "--mount-proc")
     assert output is None or "blind: it runs in its own PID namespace" in output

@@ -79,6 +79,7 @@ json_values = st.recursive(
 )
 
 
+@pytest.mark.exhaustive
 @settings(max_examples=100, deadline=None)
 @given(json_values, st.integers(1, 9))
 def test_streamed_value_equals_the_original_wherever_the_input_is_split(value, size):
@@ -104,8 +105,8 @@ LARGE_PODS = {
 }
 
 
+@pytest.mark.exhaustive
 @pytest.mark.requirement("SEC-102")
-@pytest.mark.matrix
 @pytest.mark.parametrize("make_pod", LARGE_PODS.values(), ids=LARGE_PODS)
 def test_large_pods_are_listed_in_little_memory(make_pod):
     text = encode(make_pod(), b'"' + rb"\u003c" * 1_500_000 + b'"')

@@ -33,6 +33,7 @@ def test_empty_and_dot_names_are_rejected(name):
 NAMES = st.text(min_size=1).filter(lambda name: name not in {".", ".."})
 
 
+@pytest.mark.exhaustive
 @given(name=NAMES, namespace=NAMES)
 def test_any_name_stays_one_path_segment(name, namespace):
     path = object_path(Pod.resource, name, namespace, "status")

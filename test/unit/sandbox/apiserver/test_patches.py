@@ -28,6 +28,7 @@ operations = st.lists(
 )
 
 
+@pytest.mark.exhaustive
 @given(documents, operations)
 def test_any_json_patch_applies_or_raises_patch_error(document, patch):
     untouched = copy.deepcopy(patch)
@@ -67,6 +68,7 @@ def test_invalid_json_patch_operation_fails(operation):
         json_patch.apply({"a": 1}, [operation])
 
 
+@pytest.mark.exhaustive
 @given(documents, documents)
 def test_merge_patch_is_idempotent(document, patch):
     once = merge_patch.merge(copy.deepcopy(document), copy.deepcopy(patch))
@@ -116,6 +118,7 @@ def test_list_item_without_merge_key_is_rejected():
         strategic_patch.apply({"spec": {"containers": []}}, {"spec": {"containers": [{"image": "x"}]}}, POD)
 
 
+@pytest.mark.exhaustive
 @given(documents, st.dictionaries(st.sampled_from(["spec", "metadata", "$patch", "status"]), documents, max_size=3))
 def test_any_strategic_patch_applies_or_raises_patch_error(document, patch):
     untouched = copy.deepcopy(patch)

@@ -59,6 +59,7 @@ def apply_all(script):
     return live, owners, last
 
 
+@pytest.mark.exhaustive
 @given(steps, configs)
 def test_forced_apply_sets_every_applied_field(script, config):
     live, owners, _ = apply_all(script)
@@ -69,6 +70,7 @@ def test_forced_apply_sets_every_applied_field(script, config):
     assert merged.get("size") == config.get("size", merged.get("size"))
 
 
+@pytest.mark.exhaustive
 @given(steps, configs)
 def test_apply_is_idempotent(script, config):
     live, owners, _ = apply_all(script)
@@ -78,6 +80,7 @@ def test_apply_is_idempotent(script, config):
     assert after == owners
 
 
+@pytest.mark.slow
 @given(steps)
 def test_object_is_empty_after_all_managers_apply_empty_config(script):
     live, owners, last = apply_all(script)
@@ -87,6 +90,7 @@ def test_object_is_empty_after_all_managers_apply_empty_config(script):
     assert live == {}
 
 
+@pytest.mark.slow
 @given(configs, configs)
 def test_field_set_operations_match_python_sets(one, other):
     left, right = fieldset.fields_of(one, SHAPE), fieldset.fields_of(other, SHAPE)
@@ -102,6 +106,7 @@ def test_field_set_operations_match_python_sets(one, other):
     )
 
 
+@pytest.mark.exhaustive
 @given(configs, configs)
 def test_compare_is_empty_only_for_equal_objects(old, new):
     changed, removed = fieldset.compare(old, new, SHAPE)

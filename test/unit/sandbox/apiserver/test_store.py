@@ -42,6 +42,7 @@ def run_commands(store, script):
     return history
 
 
+@pytest.mark.exhaustive
 @given(commands)
 def test_snapshot_returns_state_at_its_revision(script):
     store = Store()
@@ -49,6 +50,7 @@ def test_snapshot_returns_state_at_its_revision(script):
         assert values_by_name(store.snapshot("things", revision)) == state
 
 
+@pytest.mark.exhaustive
 @given(commands, st.integers(1, 10))
 def test_bounded_log_rejects_expired_revisions_and_serves_newer_ones(script, size):
     store = Store(log_size=size)
@@ -60,6 +62,7 @@ def test_bounded_log_rejects_expired_revisions_and_serves_newer_ones(script, siz
             assert values_by_name(store.snapshot("things", revision)) == state
 
 
+@pytest.mark.exhaustive
 @given(commands, st.data())
 def test_replaying_changes_on_old_snapshot_gives_current_state(script, data):
     store = Store()
@@ -75,6 +78,7 @@ def test_replaying_changes_on_old_snapshot_gives_current_state(script, data):
     assert state == values_by_name(store.collection("things").items())
 
 
+@pytest.mark.exhaustive
 @given(commands, commands)
 def test_restart_preserves_objects_revisions_and_history(tmp_path_factory, before, after):
     folder = tmp_path_factory.mktemp("journal")
