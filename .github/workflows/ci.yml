@@ -16,7 +16,7 @@ jobs:
   test:
     name: Test
     runs-on: ubuntu-24.04
-    timeout-minutes: 20
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -25,6 +25,7 @@ jobs:
         with:
           python-version: "3.11"
       - run: make test
+      - run: make test SUITE=slow
       - run: make fuzz
 
   lint:
