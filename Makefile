@@ -76,7 +76,7 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit (SUIT
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
 	@$(MAKE) --no-print-directory test-tools
 	@failed=0; for suite in short slow exhaustive; do $(MAKE) --no-print-directory test SUITE=$$suite || failed=1; done; \
-	$(MAKE) --no-print-directory --jobs=4 --output-sync=target --keep-going CI= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
+	$(MAKE) --no-print-directory --jobs=4 --output-sync=target --keep-going SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
 		test-cluster test-security test-home-assistant test-partners test-chart test-runtime test-monitoring test-web-ui \
 		test-kinds test-scheduler test-newest-python fuzz || failed=1; \
 	exit $$failed
@@ -155,6 +155,9 @@ help:
 # Suites that test-all and CI run. docs/contributing/testing.md describes them.
 
 SCENARIOS ?= cluster and not kubelet and not exhaustive
+# If this is not empty, the chart and security suites leave out their slower tests.
+SAMPLE := $(CI)
+
 # Installing first lets a parallel make start the suites in the given order.
 .PHONY: test-tools
 test-tools: servers real-server chosen-server helm chromium $(INSTALLED)-chart
@@ -198,15 +201,16 @@ helm: $(INSTALLED)-installer
 .PHONY: test-chart
 test-chart: real-server helm $(INSTALLED)-chart
 	@command -v lua5.1 >/dev/null || $(call apt,lua5.1)
-	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart -k 'not test_a_release$(if $(CI),,_adopts) and not test_health_checks'
+	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart \
+		-k 'not $(if $(SAMPLE),test_a_release,test_a_release_adopts) and not test_health_checks'
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks' \
-		$(if $(CI),-m 'chart and not exhaustive')
+		$(if $(SAMPLE),-m 'chart and not exhaustive')
 
 # Test what each actor of the threat model can do, on a real API server (needs root and micromamba).
 .PHONY: test-security
 test-security: real-server servers chromium
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security \
-		$(if $(CI),--suite=short) $(ARGS)
+		$(if $(SAMPLE),--suite=short) $(ARGS)
 
 # Compare the fit check with a real kube-scheduler (FIT_CASES=3000 for more; needs micromamba).
 .PHONY: test-scheduler

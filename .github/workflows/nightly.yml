@@ -116,7 +116,7 @@ jobs:
           - name: default
             args: ""
           - name: full matrix
-            args: --part matrix
+            args: --part full-matrix
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -28,7 +28,7 @@ class ShuffledOperator(VirtualOperator):
         super().__init__(store, *args)
         self._random = random.Random(seed)
         self._delayed_until: dict[str, float] = {}
-        self._waiting: dict[str, set[tuple[str, Request]]] = defaultdict(set)
+        self._waiting_for_cache: dict[str, set[tuple[str, Request]]] = defaultdict(set)
         self._running: tuple[str, Request] | None = None
         store.listeners.append(self._delay_watch)
         self.client.on_write(self._wait_for_own_write)
@@ -45,7 +45,7 @@ class ShuffledOperator(VirtualOperator):
 
     def _wait_for_own_write(self, write: Write) -> None:
         if self._running is not None and collection_name(write.kind) in self._delayed_until:
-            self._waiting[collection_name(write.kind)].add(self._running)
+            self._waiting_for_cache[collection_name(write.kind)].add(self._running)
 
     def _watched_kinds(self) -> list[Any]:
         return [*WATCHED_KINDS, *(watch.kind for watch in self.cache.watches)]
@@ -54,7 +54,7 @@ class ShuffledOperator(VirtualOperator):
         now = self.clock.monotonic()
         for name in [name for name, until in self._delayed_until.items() if until <= now]:
             del self._delayed_until[name]
-            self._waiting.pop(name, None)
+            self._waiting_for_cache.pop(name, None)
         self.paused_kinds = {kind for kind in self._watched_kinds() if collection_name(kind) in self._delayed_until}
         super()._poll_store()
 
@@ -63,7 +63,7 @@ class ShuffledOperator(VirtualOperator):
         for key in [key for key, at in self._timers.items() if at <= now]:
             del self._timers[key]
             self._queue[key] = None
-        waiting = set().union(*self._waiting.values())
+        waiting = set().union(*self._waiting_for_cache.values())
         ready = [key for key in self._queue if key not in waiting]
         self._running = self._random.choice(ready) if ready else None
         self._queue.pop(self._running, None)

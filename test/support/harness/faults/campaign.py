@@ -33,9 +33,9 @@ PARTS = {
     "errors": plans.errors,
     "shuffled": plans.shuffled,
     "real-time": plans.real_time,
-    "matrix": plans.matrix,
+    "full-matrix": plans.matrix,
 }
-_DEFAULT_PARTS = [part for part in PARTS if part != "matrix"]
+_DEFAULT_PARTS = [part for part in PARTS if part != "full-matrix"]
 
 
 @dataclass
@@ -79,8 +79,16 @@ def run_plans(selected: Sequence[Plan], clean: ScenarioRun) -> list[PlanResult]:
 
 def _run_part(pool: ProcessPoolExecutor, selected: Sequence[Plan], clean: CleanRuns) -> Iterator[PlanResult]:
     by_scenario = groupby(sorted(selected, key=lambda plan: plan.scenario), lambda plan: plan.scenario)
-    for task in as_completed([pool.submit(run_plans, list(group), clean[name]) for name, group in by_scenario]):
-        yield from task.result()
+    groups = [list(group) for _, group in by_scenario]
+    tasks = {pool.submit(run_plans, group, clean[group[0].scenario]): group for group in groups}
+    for task in as_completed(tasks):
+        if (error := task.exception()) is None:
+            yield from task.result()
+        else:
+            yield from (
+                PlanResult(plan, [f"a run of this scenario raised {error!r}"], missed_fault=False)
+                for plan in tasks[task]
+            )
 
 
 def _tune_garbage_collector() -> None:
@@ -98,7 +106,7 @@ def _run_campaign(pool: ProcessPoolExecutor, names: Sequence[str], parts: Sequen
     clean = dict(zip(names, pool.map(run_clean, names), strict=True))
     broken = {name: run for name, run in clean.items() if run.problems}
     for name, run in broken.items():
-        command = f'FAULTS_SEED={plans.SEED} make faults ARGS="--scenario {name} --part kills"'
+        command = plans.faults_command(f"--scenario {name} --part kills")
         _report("\n  ".join([f"FAILED {name} without faults", *run.problems, f"Reproduce with: {command}"]))
         del clean[name]
     _report(f"{'clean runs':<12}{len(names):>6} runs{len(broken):>5} failed")

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 SEED: Final = os.environ.get("FAULTS_SEED", "0")
 SHUFFLES: Final = 5
-# The client retries a 429 by itself, and a kill before a write leaves the same state as a kill after the previous one.
+# The client retries a 429 by itself, and a kill before a write leaves the same objects as one after the previous write.
 _ERRORS: Final = (Fault.REPLY_LOST, Fault.CONFLICT, Fault.INTERNAL)
 _REAL_TIME_FAULTS: Final = (Fault.KILL_BEFORE, Fault.KILL_AFTER, Fault.REPLY_LOST, Fault.CONFLICT)
 _ROUND_NUMBER: Final = re.compile(r"(?<=claim)\d+|(?<=shutdown-)\d+")
@@ -61,7 +61,7 @@ class Plan:
     @property
     def command(self) -> str:
         """The shell command that runs only this plan."""
-        return f'FAULTS_SEED={SEED} make faults ARGS="--scenario {self.scenario} --plan {self.id}"'
+        return faults_command(f"--scenario {self.scenario} --plan {self.id}")
 
     @property
     def distinct_write(self) -> str:
@@ -72,6 +72,12 @@ class Plan:
     def is_status_report(self) -> bool:
         """Whether the write is the status of a slot or Group, on which no decision depends."""
         return "/status" in self.point.write and ("nodes/lab" in self.point.write or "groups/" in self.point.write)
+
+
+def faults_command(arguments: str) -> str:
+    """Return the shell command that runs the campaign with these arguments and the current `FAULTS_` variables."""
+    variables = [f"{name}={value}" for name, value in os.environ.items() if name.startswith("FAULTS_")]
+    return " ".join([*variables, f'make faults ARGS="{arguments}"'])
 
 
 def matrix(clean: CleanRuns, faults: Iterable[Fault] = Fault, *, real_time: bool = False) -> list[Plan]:
@@ -120,6 +126,8 @@ def find_problems(plan: Plan, run: ScenarioRun, clean: ScenarioRun) -> list[str]
     """Return one line for each violated guarantee and each forbidden difference from the clean run."""
     if run.outcome is None:
         return run.problems
+    if plan.fault and not run.triggered and not plan.real_time:
+        return ["the operator did not make this write, although the clean run did"]
     if plan.shuffle or plan.real_time:
         return run.problems + run.outcome.essentials().differences(clean.outcome.essentials())
     return run.problems + run.outcome.differences(clean.outcome, SCENARIOS[plan.scenario].benign)
