@@ -61,11 +61,11 @@ def was_startup_unsuspended(cluster):
 def test_claim_deleted_during_stale_reads_does_not_leave_machine_on(cluster, moment, revisions_behind):
     cluster.add_machine()
     cluster.until("observed", lambda: cluster.slot().status.phase == "off")
-    fault = Fault(kind="stale-read", user=OPERATOR, revisions=revisions_behind)
-    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(fault))
     claim = cluster.create_claim()
     if moment != "its boot begins":
         cluster.until("sent", lambda: "on" in cluster.commands(), step=0.2)
+    fault = Fault(kind="stale-read", user=OPERATOR, revisions=revisions_behind)
+    rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(fault))
     cluster.delete_claim(claim)
     cluster.run(60)
     cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.faults
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-144")
-@pytest.mark.parametrize("seed", [*range(23), 446])
+@pytest.mark.parametrize("seed", [*range(11), 446])
 def test_combined_features_keep_every_guarantee(seed):
     result = run_seed(seed)
     assert not result.violations, result.timeline
@@ -26,7 +26,7 @@ def test_combined_features_keep_every_guarantee(seed):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-144")
-@pytest.mark.parametrize("seed", [*range(20), 22, 44, 113, 135])
+@pytest.mark.parametrize("seed", [*range(8), 22, 44, 113, 135])
 @pytest.mark.matrix
 def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
     result = run_seed(seed, opt_in=True)

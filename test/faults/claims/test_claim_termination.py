@@ -165,8 +165,7 @@ def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_
     final_conditions = {entry["type"]: (entry["status"], entry["reason"]) for entry in statuses[-1]["conditions"]}
     assert final_conditions["PowerUnknown"] == ("True", "ShutdownNotConfirmed")
     assert cluster.reasons("m").count("PowerUnknown") == 1
-    observed_off_status, _ = final_conditions["MachineObservedOff"]
-    assert observed_off_status == "Unknown"
+    assert final_conditions["MachineObservedOff"] == ("Unknown", "ShutdownNotConfirmed")
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
 
 

@@ -55,7 +55,6 @@ def test_annotation_set_by_user_is_kept(suspending_cluster):
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == {DISABLED}
 
 
-@pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-25")
 def test_schedule_disables_scale_down_for_autoscaler_claim(suspending_cluster):
     suspending_cluster.claim_and_wait_until_ready(call=Call.INCREASE_SIZE)

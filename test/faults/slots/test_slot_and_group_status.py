@@ -1,6 +1,7 @@
 """Slot and Group status: what it contains, which controller writes it, and that no decision uses it."""
 
 import json
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -385,3 +386,16 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
         names.ANNOTATION_POWERED_ON,
         names.ANNOTATION_REMEMBERED_NODE,
     }, "only the history remains"
+
+
+def test_group_reports_startup_taint_only_after_a_flag_was_missing(cluster):
+    def reported_with(warning):
+        cluster.assembly = replace(cluster.assembly, startup_taint_warning=lambda _: warning)
+        cluster.restart()
+        cluster.run(1)
+        conditions = cluster.get(Group, "pool").status.conditions
+        return [(entry.status, entry.reason) for entry in conditions if entry.type == "StartupTaintUnknown"]
+
+    assert reported_with("") == []
+    assert reported_with("a flag is missing") == [("True", "FlagMissing")]
+    assert reported_with("") == [("False", "FlagsPresent")]

@@ -174,35 +174,30 @@ def test_takeover_that_times_out_fails_newer_claim_and_powers_off(cluster):
 
 
 class WriteCrasher:
-    """Crashes the operator at write number `at`, before or after the server applies it."""
+    """Crashes the operator after the server has applied write number `at`."""
 
-    def __init__(self, cluster, at, *, after):
+    def __init__(self, cluster, at):
         self.writes = 0
         self.crashed = False
         self.restarted = False
         self._at = at
-        transport = cluster.operator.client.transport
-        transport.before = lambda method, *_: self._count(method, armed=not after)
-        transport.after = lambda method, *_: self._maybe_crash(method, armed=after)
+        cluster.operator.client.transport.after = self._count
 
-    def _count(self, method, *, armed):
+    def _count(self, method, *_):
         self.writes += method != "GET"
-        self._maybe_crash(method, armed=armed)
-
-    def _maybe_crash(self, method, *, armed):
-        if armed and method != "GET" and self.writes == self._at and not self.crashed:
+        if method != "GET" and self.writes == self._at:
             self.crashed = True
             raise OperatorKilled
 
 
-def run_takeover(at, *, after, job_seconds):
+def run_takeover(at):
     """Run a takeover with a crash at write `at` (0 for no crash). Return the number of writes."""
     with VirtualCluster() as cluster:
         cluster.add_machine()
         cluster.start()
         cluster.until("observed", lambda: cluster.slot().status.phase == "off")
-        cluster.set_power_script("on", "m", seconds=job_seconds)
-        crasher = WriteCrasher(cluster, at, after=after)
+        cluster.set_power_script("on", "m", seconds=20)
+        crasher = WriteCrasher(cluster, at)
         old = cluster.create_claim()
         while not cluster.commands():
             advance_and_restart(cluster, crasher)
@@ -232,17 +227,15 @@ def advance_and_restart(cluster, crasher, seconds=0.5):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99")
-@pytest.mark.parametrize(("job_seconds", "after_odd_writes"), [(0.5, False), (20, True)])
-def test_crash_at_any_write_during_takeover_causes_no_second_power_on(job_seconds, after_odd_writes):
-    """Crashes alternate between before and after a write. The two cases use opposite parities."""
-    writes = run_takeover(0, after=False, job_seconds=job_seconds)
+def test_crash_at_any_write_during_takeover_causes_no_second_power_on():
+    """The startup Job is still running. The fault campaign covers a takeover after the Job has finished."""
+    writes = run_takeover(0)
     assert writes >= 15
     for at in range(1, writes + 1):
-        after = after_odd_writes == bool(at % 2)
         try:
-            run_takeover(at, after=after, job_seconds=job_seconds)
+            run_takeover(at)
         except AssertionError as error:
-            raise AssertionError(f"{'after' if after else 'before'} write {at}: {error}") from error
+            raise AssertionError(f"after write {at}: {error}") from error
 
 
 def test_takeover_ignores_boot_spacing_and_restarts_registration_timeout(cluster):

@@ -140,7 +140,8 @@ def test_unsupported_meter_is_no_reading(start, open_driver):
     assert driver.watts() is None
 
 
-def test_unavailable_raritan_sensor_is_no_reading(start, open_driver):
+def test_raritan_sensor_is_read_only_while_available(start, open_driver):
+    assert open_driver(start(RaritanPdu, on=True)).watts() == PowerDraw(60)
     assert open_driver(start(RaritanPdu, overrides={RaritanPdu.METER_IS_AVAILABLE: 2})).watts() is None
 
 

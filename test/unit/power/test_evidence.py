@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from homelab_autoscaler.power import evidence
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.evidence import Evidence, MeterHistory
-from homelab_autoscaler.power.meter import MeterVerdict, PowerDraw
+from homelab_autoscaler.power.meter import MeterVerdict, PowerDraw, plausible_watts
 from homelab_autoscaler.power.request import PowerAction
 
 NEVER = math.inf
@@ -313,3 +313,8 @@ def test_record_applies_only_to_the_same_device_meter_and_threshold(change, is_s
     world = World(OFF)
     world.run(PowerAction.ON, step, verified=True)
     assert bool(world.cuts) == is_same_meter
+
+
+@pytest.mark.parametrize(("reading", "watts"), [(-1, None), (-0.9, 0), (0, 0), (60, 60), (1e9, None)])
+def test_meter_noise_counts_as_zero_and_impossible_reading_as_none(reading, watts):
+    assert plausible_watts(PowerDraw(reading)) == watts
