@@ -36,7 +36,7 @@ class Scenario:
         slot: Fields of the slot's spec.
         group: Fields of the Group's spec.
         settings: Overrides for the harness settings in real-time runs.
-        benign: Regular expressions for end state paths that may differ from a clean run. Give the reason in a comment.
+        benign: Regular expressions for end state paths that a fault on virtual time may change. Give the reason.
         wait_for_end: Waits for the final state. The default is `wait_until_off`.
         virtual_only: The scenario cannot run in real time. It waits for whole minutes or a fixed backoff, or it acts
             between two requests of the operator.
@@ -284,8 +284,6 @@ _NEVER_BOOTS = {"dead": True}
 
 # The status counts only the startups that a reconcile saw. One that ends between two reconciles is missed.
 ACTIVATION_PATHS = (r"slot .*status\.(activations.*|recentActivations.*)",)
-# A ready claim loses its deadline in a separate write. A claim that is deleted at once may still have it.
-_DEADLINE_PATHS = (r"slot .*status\.lastClaim\.deadlineAt",)
 
 LIFECYCLE_SCENARIOS = (
     Scenario(boot, wait_for_end=wait_until_ready),
@@ -297,11 +295,10 @@ LIFECYCLE_SCENARIOS = (
         wait_for_end=wait_until_ready,
         settings={"lock_timeout": 4.0},
         # The superseded claim becomes `lastClaim` only if it ended before its successor got an attempt number.
-        # The Waiting condition is set only if a reconcile happens before the lock timeout ends.
-        benign=(r"slot .*status\.lastClaim.*", r"claim by-hand status\.conditions\.Waiting.*"),
+        benign=(r"slot .*status\.lastClaim.*",),
     ),
-    Scenario(claim_deleted_at_readiness_gate, machine=_BLOCKED_AT_GATE, benign=ACTIVATION_PATHS),
-    Scenario(claim_deleted_before_node_registers, machine=_NEVER_BOOTS, benign=ACTIVATION_PATHS),
+    Scenario(claim_deleted_at_readiness_gate, machine=_BLOCKED_AT_GATE),
+    Scenario(claim_deleted_before_node_registers, machine=_NEVER_BOOTS),
     # No Node ever registers, so there is no shutdown to settle. Each attempt waits for the full Job timeout, even if
     # the Job ends early.
     Scenario(
@@ -309,14 +306,9 @@ LIFECYCLE_SCENARIOS = (
         machine=_NEVER_BOOTS,
         settings={"job_timeout": 12.0, "registration_wait": 1.0, "power_off_wait": 0.5},
     ),
-    Scenario(
-        startup_job_fails_three_times,
-        slot={"startup": "fails"},
-        settings={"power_off_wait": 0.5},
-        benign=ACTIVATION_PATHS,
-    ),
-    Scenario(node_metadata, before=boot, benign=_DEADLINE_PATHS),
-    Scenario(configured_metadata, before=boot, benign=_DEADLINE_PATHS),
+    Scenario(startup_job_fails_three_times, slot={"startup": "fails"}, settings={"power_off_wait": 0.5}),
+    Scenario(node_metadata, before=boot),
+    Scenario(configured_metadata, before=boot),
     Scenario(manual_request_renewed, slot={"startup": "fails"}, virtual_only=True, benign=ACTIVATION_PATHS),
     Scenario(slot_deletion, before=boot),
     Scenario(
@@ -327,7 +319,6 @@ LIFECYCLE_SCENARIOS = (
         # As with the default settings, a killed manager's lock is cleared only after the previous sleep has settled.
         settings={"lock_timeout": 40.0},
         wait_for_end=wait_until_asleep,
-        benign=_DEADLINE_PATHS,
     ),
     Scenario(local_storage, before=boot, wait_for_end=wait_until_asleep),
 )

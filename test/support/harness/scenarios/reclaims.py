@@ -216,8 +216,6 @@ def _wait_until_slot_removed(pool: PoolClient, machine: str) -> None:
 
 
 _KEEP_NODES: Final = {"nodeObjects": "Keep"}
-# A returned machine is still on, so the slot controller may create the schedule's claim first, as a handover.
-_HANDOVER_PATHS: Final = (r"claim .*/handover-from",)
 
 RECLAIM_SCENARIOS: Final = (
     Scenario(
@@ -228,9 +226,6 @@ RECLAIM_SCENARIOS: Final = (
         before=_reclaimable(_boot_once),
         group=_KEEP_NODES,
         machine={"boot_seconds": 120.0},  # In real time this is four seconds, enough to send the request meanwhile.
-        # A restarted manager may find the machine already up. It then never sets the condition, and does not attribute
-        # the boot to the owner. The reclaim blocks power actions either way.
-        benign=(r"slot .*status\.conditions\.PowerUnknown.*", r"slot .*/powered-on"),
         wait_for_end=_wait_until_reclaimed,
     ),
     Scenario(
@@ -249,17 +244,11 @@ RECLAIM_SCENARIOS: Final = (
         # The Job is counted after its creation. A restarted manager finds the machine reclaimed and does not count it.
         benign=(r"(claim|slot) .*status\.(lastClaim\.)?(lastShutdownAttemptAt|shutdownAttempts|shutdownJobName)",),
     ),
-    Scenario(
-        returned,
-        before=_reclaimable(_schedule_and_reclaim),
-        wait_for_end=wait_until_active_and_ready,
-        benign=_HANDOVER_PATHS,
-    ),
+    Scenario(returned, before=_reclaimable(_schedule_and_reclaim), wait_for_end=wait_until_active_and_ready),
     Scenario(
         returned_by_enabling_schedule,
         before=_reclaimable(_schedule_and_reclaim),
         wait_for_end=wait_until_active_and_ready,
-        benign=_HANDOVER_PATHS,
     ),
     Scenario(returned_at_once, before=_reclaimable(boot), virtual_only=True),
     Scenario(

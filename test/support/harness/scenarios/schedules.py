@@ -339,12 +339,7 @@ SCHEDULE_SCENARIOS: Final = (
     _with_open_window(schedule_temporarily_invalid, wait_for_end=_off_in_phase("Inactive")),
     _with_open_window(claim_deleted_by_user, wait_for_end=_off_in_phase("Inactive")),
     Scenario(claim_deleted_by_autoscaler, wait_for_end=wait_until_active_and_ready, virtual_only=True),
-    Scenario(
-        window_opens_while_reclaimed,
-        wait_for_end=wait_until_active_and_ready,
-        # The machine is off, so the return writes these annotations only if the startup begins before it finishes.
-        benign=(r"slot .*/(return-until|powered-on)",),
-    ),
+    Scenario(window_opens_while_reclaimed, wait_for_end=wait_until_active_and_ready),
     Scenario(on_demand_claim, wait_for_end=_off_in_phase("Inactive")),
     Scenario(time_based_provider_opens_and_closes, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
     Scenario(prometheus_provider_crosses_threshold, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
