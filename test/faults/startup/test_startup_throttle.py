@@ -118,7 +118,6 @@ def test_queued_boot_does_not_fail_when_wait_exceeds_boot_timeout(cluster):
     assert "ClaimFailed" not in cluster.reasons()
 
 
-@pytest.mark.exhaustive
 @pytest.mark.parametrize(("seconds_left", "expected_seconds_left"), [(669, 1030), (670, 670), (700, 700)])
 def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(
     cluster, seconds_left, expected_seconds_left

@@ -89,6 +89,7 @@ class TestPinnedPods:
         pods = [pending("any", priority=10), pending("tied", nodeSelector={HOSTNAME: "b"})]
         choice = choose_machines(pods, [machine("a"), machine("b", cost=9)], {"lab": 1})
         assert {name: [pod.name for pod in pods] for name, pods in choice.wake.items()} == {"b": ["tied", "any"]}
+        assert choice.pinned == {"apps/tied": "b"}
 
     @pytest.mark.parametrize(
         ("spec", "expected"),

@@ -153,6 +153,13 @@ def test_power_cycle_waits_30_seconds_for_idle_10_without_power_and_60_for_the_b
     assert plug.time.now == 206.5
 
 
+def test_power_cycle_is_not_begun_without_time_to_restore_the_power(plug):
+    plug.is_running = False
+    with pytest.raises(CommandRejectedError, match="too few low reports"):
+        switcher(plug, IDLE_PERIOD + POWER_CYCLE_PAUSE).power_on(ForceOffPolicy(idle_below_watts=IDLE_WATTS))
+    assert plug.command_log == []
+
+
 @pytest.mark.parametrize(
     ("draws", "failure", "deadline", "message", "gives_up_at"),
     [
