@@ -74,11 +74,10 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit (SUIT
 
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
-	@$(MAKE) --no-print-directory test-tools
 	@failed=0; for suite in short slow exhaustive; do $(MAKE) --no-print-directory test SUITE=$$suite || failed=1; done; \
-	$(MAKE) --no-print-directory --jobs=4 --output-sync=target --keep-going SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
-		test-cluster test-security test-home-assistant test-partners test-chart test-runtime test-monitoring test-web-ui \
-		test-kinds test-scheduler test-newest-python fuzz || failed=1; \
+	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
+		CHECKS="test-cluster test-partners test-security test-home-assistant test-chart test-runtime test-monitoring \
+		test-web-ui test-kinds test-scheduler test-newest-python fuzz" || failed=1; \
 	exit $$failed
 
 .PHONY: faults
@@ -158,9 +157,13 @@ SCENARIOS ?= cluster and not kubelet and not exhaustive
 # If this is not empty, the chart and security suites leave out their slower tests.
 SAMPLE := $(CI)
 
-# Installing first lets a parallel make start the suites in the given order.
-.PHONY: test-tools
-test-tools: servers real-server chosen-server helm chromium $(INSTALLED)-chart
+TOOLS := servers real-server chosen-server helm chromium
+
+# Run the targets in CHECKS, four at a time. List the longest first. make postpones a target that has a phony
+# prerequisite, so the tools are installed first and then marked as up to date.
+.PHONY: parallel-checks
+parallel-checks: $(TOOLS) $(INSTALLED)-chart
+	@$(MAKE) --no-print-directory --jobs=4 --output-sync=target --keep-going $(TOOLS:%=--assume-old=%) $(CHECKS)
 
 # Run the end-to-end tests on the sandbox or your own cluster (see docs/contributing/e2e.md).
 .PHONY: test-cluster

@@ -43,6 +43,8 @@ jobs:
         with:
           init-shell: none
       - run: make test-all
+        env:
+          MODEL_SEED: ${{ github.run_number }}
 
   kubernetes:
     name: Kubernetes ${{ matrix.kubernetes }}

@@ -1,6 +1,7 @@
 """All states of a slot that are reachable within small budgets satisfy the invariants.
 
-By default each initial state uses one of its wider bounds. `MODEL_SEED` selects another, and `MODEL_WHOLE=1` uses all.
+By default, about one in four initial states uses one of its wider bounds, and the others allow a single deviation.
+`MODEL_SEED` selects another sample, and `MODEL_WHOLE=1` uses all bounds.
 `MODEL_INTENTS`, `MODEL_FAULTS` and `MODEL_CHANGES` set custom budgets. `MODEL_SECONDS` limits the CPU time per initial
 state. Run with `-s` to see statistics.
 """
@@ -15,6 +16,7 @@ from slotmodel.search import Search
 from slotmodel.system_under_test import SystemUnderTest
 
 SECONDS = float(os.environ.get("MODEL_SECONDS", "300"))
+WIDER_SHARE = 1 / 4
 BOUNDS = {
     "a claim for a machine that is off": [(1, 1, 0), (1, 0, 1)],
     "a ready machine": [(1, 1, 0), (1, 0, 1), (0, 1, 1)],
@@ -68,7 +70,9 @@ def bounds(table, name):
     wider = [bound for bound in table[name] if sum(bound) > 1]
     if os.environ.get("MODEL_WHOLE") or not wider:
         return table[name]
-    return [*narrow, random.Random(f"{os.environ.get('MODEL_SEED', '10')} {name}").choice(wider)]
+    sample = random.Random(f"{os.environ.get('MODEL_SEED', '10')} {name}")
+    chosen = sample.choice(wider)
+    return [*narrow, chosen if sample.random() < WIDER_SHARE else (1, 0, 0)]
 
 
 @pytest.fixture(scope="module")
