@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import Polarity
 from homelab_api.v2alpha1 import SlotCondition, SlotPhase
+from homelab_autoscaler.energy.accounting import JOULES_PER_KWH
 from homelab_autoscaler.monitoring.catalog import list_metrics
-from homelab_autoscaler.phase.energy import JOULES_PER_KWH
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

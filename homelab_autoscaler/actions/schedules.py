@@ -25,8 +25,8 @@ from homelab_autoscaler.schedule.window import (
     is_window_open,
     next_change,
 )
+from homelab_autoscaler.util.time_zones import to_utc_second
 from homelab_autoscaler.views.times import format_local_time
-from homelab_autoscaler.zones import to_utc_second
 
 if TYPE_CHECKING:
     from collections.abc import Callable

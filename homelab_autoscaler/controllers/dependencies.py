@@ -18,7 +18,6 @@ from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_MACHINE_NODE
-from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.reclaim.eject import Ejector
@@ -26,6 +25,7 @@ from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
 from homelab_autoscaler.slot.device_conflicts import creation_order
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -13,8 +13,8 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
-from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from homelab_api.v2alpha1.node import Pricing, SlotSpec
 from homelab_api.v2alpha1.pod import MinimalPodSpec, Volume
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.install.script_notes import script_notes
-from homelab_autoscaler.pod_policy import PREVIOUS_OPERATOR_ACCOUNTS
+from homelab_autoscaler.slot.pod_policy import PREVIOUS_OPERATOR_ACCOUNTS
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable

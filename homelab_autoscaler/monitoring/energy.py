@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from homelab_api.v2alpha1.energy import EnergySource, EnergyState
-from homelab_autoscaler.phase.energy import estimated_watts, pool_tariff
+from homelab_autoscaler.energy.accounting import estimated_watts, pool_tariff
 from homelab_autoscaler.runtime.isolation import SkipOnError
 from homelab_autoscaler.views.energy import energy_counters
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from prometheus_client import Metric
 
     from homelab_api.v2alpha1 import Group, Node
-    from homelab_autoscaler.phase.energy import CounterValues
+    from homelab_autoscaler.energy.accounting import CounterValues
 
 
 LabeledSlot = tuple[tuple[str, str], "Node"]

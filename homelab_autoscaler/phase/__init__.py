@@ -8,7 +8,7 @@ Three functions evaluate the decision table for an `Input`:
 
 Nothing in this package reads a clock, a cache or a file, or has side effects. Start with `decision_table`. `input`
 defines what the table may read and picks a slot's owning claim. `usable` decides whether a node can accept pods.
-`history` and `energy_record` compute the records that are written along with a phase change.
+`history` computes the records that are written along with a phase change.
 """
 
 from homelab_autoscaler.phase.decision_table import (
@@ -27,7 +27,6 @@ from homelab_autoscaler.phase.history import (
     expire_history,
     next_history_expiry,
     record_display_status,
-    record_energy,
     record_health,
     record_phase,
 )
@@ -83,7 +82,6 @@ __all__ = [
     "observed_power",
     "owning_claim_input",
     "record_display_status",
-    "record_energy",
     "record_health",
     "record_phase",
     "state",

@@ -1,7 +1,7 @@
 """Compute the status fields that record a slot's phase and its history.
 
 Only this module produces `phase`, `claim`, `previousPhase`, `lastTransitionTime`, `recentTransitions`, the activation
-counts, the last startup and shutdown times, the display status with its history, `health` and the energy record.
+counts, the last startup and shutdown times, the display status with its history, and `health`.
 
 An *activation* is one boot of the machine. `recentTransitions` is a short list for display, and its length limit would
 cap the number of activations. They are therefore counted in the separate `recentActivations` list.
@@ -22,12 +22,9 @@ from homelab_api.v2alpha1 import (
     SlotStatus,
     SlotTransition,
 )
-from homelab_autoscaler.phase.energy_record import advance_energy_record
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
-    from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.phase.energy_record import EnergyObservation
     from homelab_autoscaler.phase.input import ClaimInput
 
 _PHASES_BEFORE_BOOT: Final = frozenset({SlotPhase.OFF, SlotPhase.PENDING})
@@ -149,15 +146,6 @@ def record_health(status: SlotStatus, display_status: DisplayStatus, power: Powe
     else:
         health = SlotHealth.UNKNOWN if display_status is DisplayStatus.UNKNOWN else SlotHealth.OFFLINE
     return {} if health is status.health else {"health": health.value}
-
-
-def record_energy(slot: Node, observation: EnergyObservation) -> JsonObject:
-    """Return the status patch that updates the energy record. It is empty if nothing changes.
-
-    Use it only in a write that changes the phase or the power state and is conditional on the slot's resourceVersion.
-    """
-    updated = advance_energy_record(slot, observation)
-    return {} if updated is None else {"energy": updated.to_replacement_patch()}
 
 
 def expire_history(status: SlotStatus, now: datetime, limits: HistoryLimits) -> JsonObject:

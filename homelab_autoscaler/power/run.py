@@ -53,7 +53,7 @@ from homelab_autoscaler.power.request import (
     PowerRequest,
 )
 from homelab_autoscaler.power.switching import PowerSwitcher
-from homelab_autoscaler.signals import on_termination
+from homelab_autoscaler.util.signals import on_termination
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence

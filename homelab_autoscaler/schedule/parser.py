@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE
 from homelab_api.meta import format_time
-from homelab_autoscaler import zones
 from homelab_autoscaler.schedule.validation import (
     Blocks,
     FieldError,
@@ -34,6 +33,7 @@ from homelab_autoscaler.schedule.window import (
     ScheduleOverride,
     WeeklyWindow,
 )
+from homelab_autoscaler.util import time_zones
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -232,19 +232,19 @@ def _parse_calendar(schedule: Windows, path: str, errors: list[FieldError]) -> C
 def _parse_zone(field: str, name: str, errors: list[FieldError]) -> ZoneInfo:
     """Return the time zone. If it is unknown, append an error and return UTC, so that validation can continue."""
     try:
-        return zones.load_zone(name)
+        return time_zones.load_zone(name)
     except ValueError:
         suggestion = _suggest_zone(name)
         fix = f'use "{suggestion}"' if suggestion else "use an IANA name such as Europe/Berlin, or UTC"
         errors.append(FieldError(field, name, fix, Blocks.SCHEDULE, "is not a known time zone"))
-        return zones.load_zone("UTC")
+        return time_zones.load_zone("UTC")
 
 
 def _suggest_zone(name: str) -> str:
     """Suggest a time zone for a mistyped zone or city name. Return "" if nothing is close enough."""
     # Maps both "berlin" and "europe/berlin" to "Europe/Berlin".
-    known = {zone.rpartition("/")[2].lower(): zone for zone in sorted(zones.zone_names())}
-    known |= {zone.lower(): zone for zone in zones.zone_names()}
+    known = {zone.rpartition("/")[2].lower(): zone for zone in sorted(time_zones.zone_names())}
+    known |= {zone.lower(): zone for zone in time_zones.zone_names()}
     normalized = name.strip().replace(" ", "_").lower()
     if normalized in known or len(normalized) <= _MAX_ABBREVIATION_LENGTH:
         return known.get(normalized, "")

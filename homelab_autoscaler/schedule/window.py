@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from homelab_autoscaler.zones import next_offset_change, to_utc_second, utc_offset
+from homelab_autoscaler.util.time_zones import next_offset_change, to_utc_second, utc_offset
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -16,7 +16,7 @@ from enum import IntEnum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1.energy import MAX_ENERGY_DAYS, EnergySource, EnergyState
-from homelab_autoscaler.phase.energy import (
+from homelab_autoscaler.energy.accounting import (
     JOULES_PER_KWH,
     EnergyInterval,
     add_to_counters,
@@ -30,8 +30,8 @@ from homelab_autoscaler.phase.energy import (
     start_of_day,
     sum_tallies,
 )
+from homelab_autoscaler.util.time_zones import zone_or_utc
 from homelab_autoscaler.views.base import JsonView
-from homelab_autoscaler.zones import zone_or_utc
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import ClaimPhase, Group, LastClaim, Node, NodeClaim
     from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, EnergyTotals, Tariff
-    from homelab_autoscaler.phase.energy import CounterValues
+    from homelab_autoscaler.energy.accounting import CounterValues
 
 _TOTALS_LAG: Final = 5
 """Seconds to leave out at the end of a total that must never decrease.

@@ -37,12 +37,12 @@ from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.runtime import Client, Manager
     from homelab_autoscaler.runtime.cache import Cache
     from homelab_autoscaler.runtime.webhook import AdmissionHandler, AdmissionRequest, Decision
     from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
     from homelab_autoscaler.slot.device_conflicts import SlotsByDevice
+    from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 T = TypeVar("T", bound=KubeObject)
 

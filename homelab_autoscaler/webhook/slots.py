@@ -8,13 +8,13 @@ from homelab_api.driver_catalog import DRIVERS, is_relay
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.maintenance.plan import validate_maintenance
-from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.provider.options import parse_threshold
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import pattern_warnings, validate_patterns
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.node_protection import NodeProtection
+from homelab_autoscaler.slot.taint_conflicts import conflicting_taints
 from homelab_autoscaler.webhook.rejection import reject
 from homelab_autoscaler.webhook.scheduled_machines import new_causes
 
@@ -22,9 +22,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, SlotsByDevice
+    from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 _NODE_NAME_PATH = "spec.kubernetesNodeName"
 _RISKY_SETTINGS: Final = {

@@ -34,7 +34,6 @@ from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.notifications.notification import NotificationFormat
 from homelab_autoscaler.notifications.receiver import NotificationReceiver
-from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
@@ -58,6 +57,7 @@ from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import identify_job
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.reclaim_request import last_handled_request, read_reclaim_request

@@ -47,7 +47,7 @@ def test_builds_are_identical_and_source_change_affects_only_last_layer(build, t
     untidy = checkout(tmp_path / "untidy")
     for name in UNTRACKED_FILES:
         (untidy / name).write_text("PASSWORD=hunter2")
-    changed = untidy / "homelab_autoscaler" / "zones.py"
+    changed = untidy / "homelab_autoscaler" / "settings.py"
     changed.chmod(0o600)
     hosts = f"{os.environ.get('PIP_TRUSTED_HOST', '')} mirror.invalid"
     second = build(untidy, "--no-cache", PIP_TRUSTED_HOST=hosts)

@@ -12,7 +12,7 @@ from importlib import resources
 import tzdata
 
 from homelab_api.fivespot.v1beta1 import Schedule
-from homelab_autoscaler import zones
+from homelab_autoscaler.util import time_zones
 
 MINUTES_PER_DAY = 24 * 60
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
@@ -184,7 +184,7 @@ def _format_offset(offset):
 def distinct_zones():
     """Return one name for each distinct time zone, skipping aliases."""
     name_by_data = {}
-    for name in sorted(zones.zone_names()):
+    for name in sorted(time_zones.zone_names()):
         name_by_data.setdefault(resources.files(tzdata).joinpath("zoneinfo", *name.split("/")).read_bytes(), name)
     return tuple(name_by_data.values())
 
@@ -194,7 +194,7 @@ def zone_transitions(zone, first, last, sample_interval=timedelta(days=1)):
 
     Two changes that are less than `sample_interval` apart may be missed.
     """
-    zone_info = zones.load_zone(zone)
+    zone_info = time_zones.load_zone(zone)
     at, before = first, first.astimezone(zone_info).utcoffset()
     while at < last:
         later = at + sample_interval
@@ -210,7 +210,7 @@ def zone_transitions(zone, first, last, sample_interval=timedelta(days=1)):
 @cache
 def transitions_by_kind():
     """Return the transitions of all zones by kind, from one year before the tzdata release to ten years after."""
-    released = int(zones.VERSION[:4])
+    released = int(time_zones.VERSION[:4])
     first, last = datetime(released - 1, 1, 1, tzinfo=UTC), datetime(released + 10, 12, 31, tzinfo=UTC)
     by_kind = defaultdict(list)
     for zone in distinct_zones():

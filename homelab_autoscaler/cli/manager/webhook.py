@@ -10,7 +10,6 @@ import structlog
 
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
-from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.certs import read_ca_file
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
@@ -21,6 +20,7 @@ from homelab_autoscaler.runtime.webhook import (
     MountedCertificates,
     WebhookServer,
 )
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME, build_handlers
 
 if TYPE_CHECKING:

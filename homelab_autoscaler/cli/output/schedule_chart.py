@@ -16,7 +16,7 @@ from rich.text import Text
 
 from homelab_api.conditions import sanitize_message
 from homelab_autoscaler.schedule.window import is_window_open, next_change
-from homelab_autoscaler.zones import next_offset_change, to_utc_second, utc_offset
+from homelab_autoscaler.util.time_zones import next_offset_change, to_utc_second, utc_offset
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -16,14 +16,14 @@ from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.status import publish_condition_warnings
+from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.phase import describe_deletion
-from homelab_autoscaler.phase.energy import power_unknown_since
-from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.slot.device_conflicts import creation_order, find_lost_device
 from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.slot.taint_conflicts import conflicting_taints
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -32,9 +32,9 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 NODE_NAME_TAKEN: Final = "NodeNameTaken"
 """The reason of the InvalidSlot condition if the Node belongs to another slot."""

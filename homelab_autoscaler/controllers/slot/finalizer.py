@@ -20,13 +20,13 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.slot import cleanup, conditions
+from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, on_demand_taint_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
 from homelab_autoscaler.slot import pending_shutdown

@@ -1,7 +1,7 @@
 """The policy that restricts the Jobs which the operator's token can create or change.
 
-It repeats what `lifecycle/jobs/spec.py` and `pod_policy.py` guarantee, so it also holds for a stolen token, and in a
-namespace without a Pod Security level.
+It repeats what `lifecycle/jobs/spec.py` and `slot/pod_policy.py` guarantee, so it also holds for a stolen token, and in
+a namespace without a Pod Security level.
 """
 
 from __future__ import annotations

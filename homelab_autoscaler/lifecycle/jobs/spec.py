@@ -16,9 +16,9 @@ from homelab_api.schema import DNS_SUBDOMAIN_PATTERN
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_autoscaler.claim.names import job_name, label_value, slot_labels
 from homelab_autoscaler.lifecycle.jobs.command import configure_driver_container, lan_affinity
-from homelab_autoscaler.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
 from homelab_autoscaler.power.request import CONTAINER
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
+from homelab_autoscaler.slot.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -13,16 +13,16 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node, Reason, SlotPhase
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, EnergyState, ManagerOutage
+from homelab_autoscaler.energy.accounting import claim_energy, manager_outages, pool_tariff, power_unknown_since
+from homelab_autoscaler.energy.record import EnergyObservation
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import derive
-from homelab_autoscaler.phase.energy import claim_energy, manager_outages, pool_tariff, power_unknown_since
-from homelab_autoscaler.phase.energy_record import EnergyObservation
 from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot.job_identity import job_type
-from homelab_autoscaler.zones import zone_or_utc
+from homelab_autoscaler.util.time_zones import zone_or_utc
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.energy.record import record_energy
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
 from homelab_autoscaler.phase import (
     derive,
     expire_history,
     record_display_status,
-    record_energy,
     record_health,
     record_phase,
 )

@@ -11,9 +11,9 @@ import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from homelab_autoscaler.memory_file import in_memory_file
 from homelab_autoscaler.power.driver import CredentialsError, SettingError
 from homelab_autoscaler.power.transport.tls import context_for_pem
+from homelab_autoscaler.util.memory_file import in_memory_file
 
 if TYPE_CHECKING:
     import ssl

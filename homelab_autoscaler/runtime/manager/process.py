@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from homelab_autoscaler.runtime.leaderelection import LeadershipLost
 from homelab_autoscaler.runtime.stop import StopSignal
-from homelab_autoscaler.signals import on_termination
+from homelab_autoscaler.util.signals import on_termination
 
 if TYPE_CHECKING:
     from collections.abc import Callable

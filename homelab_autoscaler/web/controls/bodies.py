@@ -16,7 +16,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.meta import abbreviate, parse_duration
 from homelab_autoscaler.actions.errors import InvalidInputError
 from homelab_autoscaler.actions.times import parse_future_time
-from homelab_autoscaler.zones import load_zone
+from homelab_autoscaler.util.time_zones import load_zone
 
 if TYPE_CHECKING:
     from datetime import timedelta

@@ -7,6 +7,7 @@ from datetime import UTC, timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+from homelab_autoscaler.util.time_zones import zone_names, zone_or_utc
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.web.auth import csrf_field
 from homelab_autoscaler.web.controls.bodies import MAX_REASON_LENGTH
@@ -15,7 +16,6 @@ from homelab_autoscaler.web.layout import Notice, Page, redirect_with_notice
 from homelab_autoscaler.web.rendering import machine_url, render
 from homelab_autoscaler.web.urls import DASHBOARD
 from homelab_autoscaler.web.visibility import RequestError
-from homelab_autoscaler.zones import zone_names, zone_or_utc
 
 if TYPE_CHECKING:
     from aiohttp import web

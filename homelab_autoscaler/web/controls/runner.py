@@ -17,12 +17,12 @@ from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import DeadlineExceededError, ForbiddenError, InvalidError
 from homelab_autoscaler.runtime.recorder.correlator import LruTable
+from homelab_autoscaler.util.time_zones import zone_or_utc
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.web.controls.table import Control, NotOffered, Offer
 from homelab_autoscaler.web.visibility import RequestError, not_found, visible_namespace
-from homelab_autoscaler.zones import zone_or_utc
 
 if TYPE_CHECKING:
     from datetime import tzinfo

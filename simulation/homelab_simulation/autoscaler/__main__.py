@@ -12,7 +12,7 @@ from homelab_autoscaler.runtime.client import Client, Transport
 from homelab_autoscaler.runtime.client.config import ConfigError, load_config
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.stop import StopSignal
-from homelab_autoscaler.signals import on_termination
+from homelab_autoscaler.util.signals import on_termination
 from homelab_simulation.autoscaler.cluster import ApiCluster
 from homelab_simulation.autoscaler.loop import Autoscaler
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, CloudConfig, Generation

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import GROUP as SCHEDULE_API_GROUP
 from homelab_api.meta import KubeObject, ResourceInfo
-from homelab_autoscaler import zones
+from homelab_autoscaler.util import time_zones
 from homelab_simulation.demo import pool
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 NAME: Final = "workstation"
 """The name of the machine, its slot and its ScheduledMachine."""
-ZONE: Final = zones.load_zone("Europe/Berlin")
+ZONE: Final = time_zones.load_zone("Europe/Berlin")
 WINDOW_START_HOUR: Final = 19
 """The hour at which the nightly window opens."""
 WINDOW_LENGTH: Final = timedelta(hours=12)

@@ -8,7 +8,7 @@ import ssl
 import threading
 
 from capi.workload import kubeconfig
-from homelab_autoscaler.memory_file import in_memory_file
+from homelab_autoscaler.util.memory_file import in_memory_file
 from kube_sandbox.apiserver.transport.certificates import self_signed
 
 

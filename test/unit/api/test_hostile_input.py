@@ -14,13 +14,11 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ScheduledMac
 from homelab_api.meta import parse_duration
 from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
-from homelab_autoscaler import zones
 from homelab_autoscaler.install.pool import slot_manifest
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity
 from homelab_autoscaler.lifecycle.pause import ClaimPause
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
-from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.webhook.admission import UnreadableObjectError, deny, read_review, write_review
@@ -29,8 +27,10 @@ from homelab_autoscaler.schedule.parser import validate_spec
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from homelab_autoscaler.util import time_zones
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
@@ -52,7 +52,7 @@ hostile = pytest.mark.parametrize("text", HOSTILE.values(), ids=HOSTILE)
 
 
 @hostile
-@pytest.mark.parametrize("parse", [parse_duration, parse_quantity, zones.load_zone, PowerRequest.from_json])
+@pytest.mark.parametrize("parse", [parse_duration, parse_quantity, time_zones.load_zone, PowerRequest.from_json])
 def test_parser_rejects_hostile_text_with_short_message(parse, text):
     with pytest.raises(ValueError, match=r"(?s)\A.{1,400}\Z"):
         parse(text)

@@ -8,7 +8,7 @@ from upstream import homelab
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.commands.manifests import app
-from homelab_autoscaler.pod_policy import PodPolicy
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 OLD_NAMESPACE = "homelab-autoscaler-system"
 

@@ -19,9 +19,9 @@ from random_schedules import (
     zone_transitions,
 )
 
-from homelab_autoscaler import zones
 from homelab_autoscaler.schedule import parser
 from homelab_autoscaler.schedule.window import ScheduleOverride, WindowChange, is_window_open, next_change
+from homelab_autoscaler.util import time_zones
 
 PARTS = 16
 SCHEDULES_PER_SHIFT = 4 if WHOLE else 3
@@ -57,7 +57,7 @@ def check_random_schedule(zone, near, number):
 def compare_with_reference(zone, near, number):
     """Compare with the reference at every minute of two days and at every hour of fourteen days."""
     rng = random.Random(f"{SEED} {zone} {near} {number}")
-    tz = zones.load_zone(zone)
+    tz = time_zones.load_zone(zone)
     reference = random_schedule(rng, zone, near.astimezone(tz))
     calendar = parser.parse_schedule(reference.to_schedule(rng))
     override = None
@@ -113,7 +113,7 @@ def test_window_follows_wall_clock_around_offset_changes(part):
 @pytest.mark.parametrize("shift", UNUSUAL_SHIFTS, ids=lambda shift: shift.zone)
 def test_window_follows_wall_clock_around_unusual_offset_changes(shift):
     assert [found.at for found in zone_transitions(shift.zone, shift.at - DAY, shift.at + DAY)] == [shift.at]
-    assert zones.next_offset_change(zones.load_zone(shift.zone), shift.at - DAY, shift.at + DAY) == shift.at
+    assert time_zones.next_offset_change(time_zones.load_zone(shift.zone), shift.at - DAY, shift.at + DAY) == shift.at
     for schedule in range(SCHEDULES_PER_KIND):
         check_random_schedule(shift.zone, shift.at, schedule)
 
@@ -135,8 +135,8 @@ def test_every_offset_change_is_found():
     """
     first, last = datetime(1973, 1, 1, tzinfo=UTC), datetime(2040, 1, 1, tzinfo=UTC)
     for zone in distinct_zones() if WHOLE else ("Europe/Lisbon",):
-        tz, at, found = zones.load_zone(zone), first, []
-        while (shift := zones.next_offset_change(tz, at, last)) is not None:
+        tz, at, found = time_zones.load_zone(zone), first, []
+        while (shift := time_zones.next_offset_change(tz, at, last)) is not None:
             found.append(shift)
             at = shift
         assert found == [shift.at for shift in zone_transitions(zone, first, last, 6 * HOUR)], zone

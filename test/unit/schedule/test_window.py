@@ -16,7 +16,7 @@ from homelab_autoscaler.schedule.window import (
     is_window_open,
     next_change,
 )
-from homelab_autoscaler.zones import load_zone
+from homelab_autoscaler.util.time_zones import load_zone
 
 OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"], "timezone": "Europe/Berlin"}
 NIGHTS = {"windows": [{"days": ["mon-fri"], "from": "22:30", "to": "06:00"}], "timezone": "Europe/Berlin"}

@@ -5,9 +5,9 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.webhook.claims import NO_DEADLINE_WARNING, SCALE_DOWN_WARNING, ClaimValidator
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 

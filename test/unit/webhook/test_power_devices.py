@@ -4,9 +4,9 @@ import pytest
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.slot.device_conflicts import index_by_device
+from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.webhook.slots import SlotValidator
 
 pytestmark = pytest.mark.requirement("FAULT-145")

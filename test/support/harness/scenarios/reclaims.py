@@ -13,8 +13,8 @@ from harness.scenarios.lifecycle import READINESS_TAINT, Scenario, boot, boot_an
 from harness.scenarios.schedules import start_in_open_window, wait_until_active_and_ready
 from harness.schedule import ScheduleClient
 from homelab_api import names
+from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.node.patches import has_powered_off_taint
-from homelab_autoscaler.phase.energy import power_unknown_since
 
 if TYPE_CHECKING:
     from collections.abc import Callable

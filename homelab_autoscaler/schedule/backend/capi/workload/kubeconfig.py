@@ -19,7 +19,7 @@ from urllib3.util import parse_url
 
 from homelab_api.core import Secret
 from homelab_api.fivespot.v1beta1 import KubeconfigSecretRef
-from homelab_autoscaler.memory_file import in_memory_file
+from homelab_autoscaler.util.memory_file import in_memory_file
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine

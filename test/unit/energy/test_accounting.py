@@ -7,16 +7,15 @@ import pytest
 
 from homelab_api.v2alpha1 import Group, Node, SlotStatus
 from homelab_api.v2alpha1.energy import EnergyState, EnergyTotals, ManagerOutage, OpenInterval, Tariff
-from homelab_autoscaler.phase import record_energy
-from homelab_autoscaler.phase.energy import (
+from homelab_autoscaler.energy.accounting import (
     EnergyInterval,
     claim_energy,
     estimated_watts,
     metered_joules,
 )
-from homelab_autoscaler.phase.energy_record import EnergyObservation
+from homelab_autoscaler.energy.record import EnergyObservation, record_energy
+from homelab_autoscaler.util.time_zones import load_zone
 from homelab_autoscaler.views.energy import EnergyPeriod, Figures, slot_energy, sum_energy
-from homelab_autoscaler.zones import load_zone
 
 NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)

@@ -1,4 +1,4 @@
-"""Updates the energy record in a slot's status. `energy` defines the terms and has the calculations.
+"""Updates the energy record in a slot's status. `accounting` defines the terms and has the calculations.
 
 When a slot is first reported as booting, its startup Job may not have run yet, so the session's real start and first
 meter reading are unknown. Until they are known, the open interval is *provisional* and has no `source`.
@@ -21,7 +21,7 @@ from homelab_api.v2alpha1.energy import (
     PowerSession,
     Tariff,
 )
-from homelab_autoscaler.phase.energy import (
+from homelab_autoscaler.energy.accounting import (
     MAX_ENERGY_VALUE,
     EnergyInterval,
     add_to_counters,
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
     from datetime import tzinfo
 
+    from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Node
     from homelab_api.v2alpha1.energy import EnergyDay, ManagerOutage
 
@@ -68,7 +69,16 @@ class EnergyObservation:
     shutdown_joules: int | None = None
 
 
-def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyRecord | None:
+def record_energy(slot: Node, observation: EnergyObservation) -> JsonObject:
+    """Return the status patch that updates the energy record. It is empty if nothing changes.
+
+    Use it only in a write that changes the phase or the power state and is conditional on the slot's resourceVersion.
+    """
+    updated = _advance_energy_record(slot, observation)
+    return {} if updated is None else {"energy": updated.to_replacement_patch()}
+
+
+def _advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyRecord | None:
     """Return the slot's energy record after the observation, or None if it does not change.
 
     The new record replaces the old one in a write that is conditional on the slot's resourceVersion. A lost, rejected

@@ -7,7 +7,7 @@ import pytest
 
 PROGRAM = """
 import signal, threading
-from homelab_autoscaler.signals import on_termination
+from homelab_autoscaler.util.signals import on_termination
 
 lock, calls = threading.Lock(), threading.Semaphore(0)
 

@@ -1,7 +1,7 @@
 """Energy accounting: computes what a machine used from the energy record in its slot's status.
 
 The record has one open interval, during which the machine is on, off or in an unknown state. When the state changes,
-`energy_record` adds that interval to the daily totals and opens the next one. A *session* is an interval
+`record_energy` adds that interval to the daily totals and opens the next one. A *session* is an interval
 during which the machine is on. A *tally* is the `EnergyTotals` of some period. Its `unrated_seconds` are the time on
 with neither a meter nor known watts. An *outage* is a period in which no manager was the leader, so the machine's state
 was not observed.

@@ -1,0 +1,1 @@
+"""Small additions to the standard library that know nothing of Kubernetes or machines."""
