@@ -193,13 +193,13 @@ ANNOTATION_WAKE_POOL: Final = f"{GROUP}/wake-pool"
 """Set by users on a pod: the only pool in which wake on demand may power on a machine for it."""
 
 # Annotations on lifecycle Jobs
-ANNOTATION_POWER_REQUEST: Final = f"{GROUP}/power-order"
+ANNOTATION_POWER_REQUEST: Final = f"{GROUP}/power-request"
 """On the pods of a Job that runs a power driver: the request for the driver."""
-ANNOTATION_COMMAND_DIGEST: Final = f"{GROUP}/made-from"
+ANNOTATION_COMMAND_DIGEST: Final = f"{GROUP}/command-digest"
 """On the pod template: a digest of the slot's settings and the manager's version when the Job was created."""
-ANNOTATION_UNSUSPEND_TOKEN: Final = f"{GROUP}/released"
+ANNOTATION_UNSUSPEND_TOKEN: Final = f"{GROUP}/unsuspend-token"
 """On the pod template, set when the Job is unsuspended: `<lease uid>/<leaseTransitions>/<uid of claim or slot>`."""
-ANNOTATION_UNSUSPENDED_AT: Final = f"{GROUP}/released-at"
+ANNOTATION_UNSUSPENDED_AT: Final = f"{GROUP}/unsuspended-at"
 """On the pod template: when the Job was unsuspended (RFC 3339). Used for timeouts if the Job has no start time."""
 
 # Annotations, taints and provider ID on core Nodes

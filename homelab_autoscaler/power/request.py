@@ -1,7 +1,4 @@
-"""The contract between the operator and a power Job: the request, environment variables and exit codes.
-
-Some names that are sent to the Job differ from those in the code: "order" is the request, and "way" is its action.
-"""
+"""The contract between the operator and a power Job: the request, environment variables and exit codes."""
 
 from __future__ import annotations
 
@@ -11,18 +8,21 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
+from pydantic import TypeAdapter, ValidationError, with_config
+from pydantic.alias_generators import to_camel
+
+from homelab_api.meta import JsonObject  # noqa: TC001 - pydantic evaluates the annotations
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_api.meta import JsonObject
-
-ENV_REQUEST: Final = "HOMELAB_POWER_ORDER"
+ENV_REQUEST: Final = "HOMELAB_POWER_REQUEST"
 """The request as JSON. It comes from a pod annotation, because the kubelet would expand `$(VAR)` in a literal."""
-ENV_UNSUSPEND_TOKEN: Final = "HOMELAB_POWER_RELEASED"  # noqa: S105 - the name of a variable
+ENV_UNSUSPEND_TOKEN: Final = "HOMELAB_UNSUSPEND_TOKEN"  # noqa: S105 - the name of a variable
 """The token that the operator sets when it unsuspends the Job. Without it, the Job sends no command."""
-ENV_SECRETS: Final = "HOMELAB_POWER_SECRETS"
+ENV_SECRET_DIRS: Final = "HOMELAB_SECRET_DIRS"  # noqa: S105 - the name of a variable
 """A colon-separated list of directories, one per Secret and named after it."""
-ENV_MESSAGE: Final = "HOMELAB_POWER_MESSAGE"
+ENV_MESSAGE_PATH: Final = "HOMELAB_MESSAGE_PATH"
 """The path of the container's termination message file."""
 CONTAINER: Final = "power"
 """The name of the container that runs the drivers."""
@@ -63,7 +63,7 @@ class PowerAction(StrEnum):
 
     ON = "on"
     OFF = "off"
-    QUERY = "ask"
+    QUERY = "query"
     """Only query the power state."""
 
 
@@ -74,12 +74,12 @@ class DriverStep:
     Attributes:
         driver: The name of the slot's field that configures the driver, for example `redfish`.
         settings: The value of that field.
-        then_wait: Seconds to wait before the next step.
+        then_wait_seconds: Seconds to wait before the next step.
     """
 
     driver: str
     settings: JsonObject
-    then_wait: int = 0
+    then_wait_seconds: int = 0
 
     @property
     def address(self) -> str:
@@ -109,6 +109,7 @@ class DriverStep:
                 yield field, value
 
 
+@with_config(alias_generator=to_camel)  # This also applies to the steps.
 @dataclass(frozen=True, slots=True)
 class PowerRequest:
     """The work of one power Job.
@@ -116,7 +117,7 @@ class PowerRequest:
     Attributes:
         action: Power on, power off or query.
         steps: The devices to use, in order. The last one confirms the result.
-        timeout: Seconds from the Job's start until it is terminated.
+        timeout_seconds: The time from the Job's start until it is terminated.
         debug: Whether a query writes a transcript to the pod's log.
         verified_meters: The `meter_id` of each meter that has measured the running machine in an earlier Job.
         machine_ports: For a startup, the `machine_port` of each shutdown step.
@@ -124,17 +125,15 @@ class PowerRequest:
 
     action: PowerAction
     steps: tuple[DriverStep, ...]
-    timeout: int
+    timeout_seconds: int
     debug: bool = False
     verified_meters: tuple[str, ...] = ()
     machine_ports: tuple[tuple[str, int], ...] = ()
 
     def to_json(self) -> str:
         """Serialize the request as one line of JSON. Equal requests produce equal text."""
-        steps = [{"driver": step.driver, "settings": step.settings, "thenWait": step.then_wait} for step in self.steps]
-        data: JsonObject = {"way": self.action, "steps": steps, "timeout": self.timeout}
-        optional = {"debug": self.debug, "verifiedMeters": self.verified_meters, "machinePorts": self.machine_ports}
-        return json.dumps(data | {key: value for key, value in optional.items() if value}, sort_keys=True)
+        data = _REQUEST_CODEC.dump_python(self, mode="json", by_alias=True, exclude_defaults=True)
+        return json.dumps(data, sort_keys=True)  # The Wake-on-LAN admission policy depends on the spaces.
 
     @classmethod
     def from_json(cls, text: str) -> PowerRequest:
@@ -144,10 +143,9 @@ class PowerRequest:
             ValueError: The text is not a valid request.
         """
         try:
-            data: JsonObject = json.loads(text)
-            steps = tuple(DriverStep(step["driver"], step["settings"], int(step["thenWait"])) for step in data["steps"])
-            meters = tuple(map(str, data.get("verifiedMeters", ())))
-            ports = tuple((str(host), int(port)) for host, port in data.get("machinePorts", ()))
-            return cls(PowerAction(data["way"]), steps, int(data["timeout"]), data.get("debug") is True, meters, ports)
-        except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
-            raise ValueError(f"invalid power request: {error!r:.100} in {text[:200]!r}") from error
+            return _REQUEST_CODEC.validate_json(text)
+        except ValidationError as error:
+            raise ValueError(f"invalid power request: {error.errors()[0]['msg']} in {text[:200]!r}") from error
+
+
+_REQUEST_CODEC: Final = TypeAdapter(PowerRequest)

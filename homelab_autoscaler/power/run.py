@@ -43,9 +43,9 @@ from homelab_autoscaler.power.meter import MeterReading, plausible_watts
 from homelab_autoscaler.power.relay import RelaySwitcher
 from homelab_autoscaler.power.request import (
     ALREADY_ON_MARKER,
-    ENV_MESSAGE,
+    ENV_MESSAGE_PATH,
     ENV_REQUEST,
-    ENV_SECRETS,
+    ENV_SECRET_DIRS,
     ENV_UNSUSPEND_TOKEN,
     INCOMPLETE_MARKER,
     MAX_MESSAGE_LENGTH,
@@ -117,7 +117,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
     Returns:
         The exit code and a message for the user.
     """
-    deadline = context.clock.monotonic() + request.timeout - _REPORT_MARGIN
+    deadline = context.clock.monotonic() + request.timeout_seconds - _REPORT_MARGIN
     run_steps = _probe if request.action is PowerAction.QUERY else _change_power
     own_ports = (port for step in request.steps if (port := step.machine_port))
     evidence = Evidence(context, request.verified_meters, {*request.machine_ports, *own_ports})
@@ -148,7 +148,7 @@ def _change_power(request: PowerRequest, context: DriverContext, evidence: Evide
         later_steps = request.steps[number:]
         time_left = deadline - context.clock.monotonic()
         reserve = min(
-            step.then_wait + _time_needed(later_steps),
+            step.then_wait_seconds + _time_needed(later_steps),
             time_left - min(_STEP_RESERVE, time_left / (len(later_steps) + 1)),
         )
         succeeded = True
@@ -160,13 +160,13 @@ def _change_power(request: PowerRequest, context: DriverContext, evidence: Evide
             succeeded = False  # Only the last step has to confirm the result.
         if not is_relay(step.driver, step.settings):
             evidence.end_step(step.driver, succeeded=succeeded)
-        context.clock.wait(step.then_wait)
+        context.clock.wait(step.then_wait_seconds)
     return _run_step(request.action, last_step, context, evidence, deadline)
 
 
 def _time_needed(steps: Sequence[DriverStep]) -> float:
     """Return the seconds to leave for steps. A step that forces power off first waits for the graceful shutdown."""
-    waits = sum(step.then_wait for step in steps[:-1])
+    waits = sum(step.then_wait_seconds for step in steps[:-1])
     return waits + sum(_STEP_RESERVE + int(step.settings.get("hardAfterSeconds") or 0) for step in steps)
 
 
@@ -317,9 +317,9 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
     """
     clock = JobClock()
     on_termination(clock.terminate)
-    secret_dirs = [Path(path) for path in environment.get(ENV_SECRETS, "").split(":") if path]
+    secret_dirs = [Path(path) for path in environment.get(ENV_SECRET_DIRS, "").split(":") if path]
     context = DriverContext(secret_dirs, clock, environment.get("JOB_NAME", ""))
-    report = partial(_report, context, log, environment.get(ENV_MESSAGE, ""))
+    report = partial(_report, context, log, environment.get(ENV_MESSAGE_PATH, ""))
     if not query_only and not environment.get(ENV_UNSUSPEND_TOKEN):
         text = "this Job was not started by the operator, so no command was sent. Use `homelab-autoscaler claim`"
         return report(ExitCode.SETTING, text)
@@ -332,7 +332,7 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
     if request.debug and query_only:
         context.transcript.start(log)
     # The watchdog fires after the drivers' deadline and before the Job's timeout.
-    deadline, finished = time.monotonic() + request.timeout - _REPORT_MARGIN / 2, threading.Event()
+    deadline, finished = time.monotonic() + request.timeout_seconds - _REPORT_MARGIN / 2, threading.Event()
     watchdog = threading.Thread(target=_watchdog, args=(clock, context, report, deadline, finished), daemon=True)
     watchdog.start()
     try:

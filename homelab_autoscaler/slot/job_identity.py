@@ -2,7 +2,7 @@
 
 The identity is read from the container's environment variables, which are immutable once the Job exists. Labels and
 owner references are not trusted, because a user who can edit Jobs could change them and hide a running Job from the
-operator. Both are only a fallback for Jobs created by older versions of the operator.
+operator. Both are only a fallback for the Jobs of homecluster-dev/homelab-autoscaler.
 
 All code that looks for a slot's Jobs must use this module.
 """
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 LIFECYCLE_JOB_TYPES: Final = frozenset({names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN, names.JOB_TYPE_RECLAIM})
 """The types of lifecycle Job."""
 
-ENV_OPERATION: Final = "HOMELAB_OPERATION"
+ENV_JOB_TYPE: Final = "HOMELAB_JOB_TYPE"
 ENV_SLOT: Final = "HOMELAB_SLOT"
 ENV_SLOT_UID: Final = "HOMELAB_SLOT_UID"
 ENV_CLAIM_UID: Final = "HOMELAB_CLAIM_UID"
-IDENTITY_ENV_VARS: Final = frozenset({ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID})
+IDENTITY_ENV_VARS: Final = frozenset({ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID})
 """The environment variables that identify a lifecycle Job."""
 
 
@@ -51,16 +51,16 @@ def identify_job(job: Job) -> JobIdentity | None:
     """Return the Job's identity, or None if it is not a lifecycle Job."""
     env = _environment(job)
     labels = job.metadata.labels
-    operation = env.get(ENV_OPERATION) or labels.get(names.LABEL_JOB_TYPE, "")
+    type_name = env.get(ENV_JOB_TYPE) or labels.get(names.LABEL_JOB_TYPE, "")
     owning_slots = (owner.name for owner in job.metadata.owner_references if owner.kind == "Node")
     slot = env.get(ENV_SLOT) or next(owning_slots, "") or labels.get(names.LABEL_NODE, "")
-    if operation not in LIFECYCLE_JOB_TYPES or not slot:
+    if type_name not in LIFECYCLE_JOB_TYPES or not slot:
         return None
     requester_uid = env.get(ENV_CLAIM_UID) or env.get(ENV_SLOT_UID, "")
     if requester_uid:
-        return JobIdentity(operation, slot, requester_uid, from_env=True)
+        return JobIdentity(type_name, slot, requester_uid, from_env=True)
     controller = job.metadata.controller_owner()
-    return JobIdentity(operation, slot, controller.uid if controller else "", from_env=False)
+    return JobIdentity(type_name, slot, controller.uid if controller else "", from_env=False)
 
 
 def _environment(job: Job) -> Mapping[str, str]:

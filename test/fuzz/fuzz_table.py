@@ -223,7 +223,7 @@ TARGETS = (
         "power_request",
         devices.power_request,
         (ValueError,),
-        as_json({"way": "on", "timeout": 60, "steps": [{"driver": "redfish", "settings": {}, "thenWait": 0}]}),
+        as_json({"action": "on", "timeoutSeconds": 60, "steps": [{"driver": "redfish", "settings": {}}]}),
     ),
     http_target("shelly", PlugDriver, [*as_json(SHELLY), f"{DIGEST}|{json.dumps(SHELLY)}"], kind="shelly"),
     http_target("shelly_gen1", PlugDriver, as_json(SHELLY_GEN1), kind="shelly-gen1"),

@@ -21,9 +21,9 @@ from sample_homelab import read_url
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power.request import (
-    ENV_MESSAGE,
+    ENV_MESSAGE_PATH,
     ENV_REQUEST,
-    ENV_SECRETS,
+    ENV_SECRET_DIRS,
     ENV_UNSUSPEND_TOKEN,
     DriverStep,
     PowerAction,
@@ -86,7 +86,7 @@ print(json.dumps({
 
 def job_environment(driver, settings, action):
     power_request = PowerRequest(action, (DriverStep(driver, settings),), 180)
-    return {ENV_REQUEST: power_request.to_json(), ENV_UNSUSPEND_TOKEN: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
+    return {ENV_REQUEST: power_request.to_json(), ENV_UNSUSPEND_TOKEN: "lease/1/claim", ENV_MESSAGE_PATH: "/dev/null"}
 
 
 def test_every_command_prints_help(program):
@@ -143,7 +143,7 @@ def test_driver_sends_power_command(program, driver, tmp_path):
                 f"{override_port}; from homelab_autoscaler.cli.__main__ import main; exit(main())",
             ]
         done = program.run(
-            *command, "power", "run", **job_environment(driver, device.settings(), action), **{ENV_SECRETS: secrets}
+            *command, "power", "run", **job_environment(driver, device.settings(), action), **{ENV_SECRET_DIRS: secrets}
         )
         assert (done.returncode, device.commands()) == (0, [action]), done
 

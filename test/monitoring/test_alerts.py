@@ -183,7 +183,7 @@ def test_alert_fires_once_after_its_delay_and_only_with_cause(promtool, name):
 def device_reports_off_while_ready(cluster):
     cluster.claim_and_wait_until_ready()
     cluster.set_power_script(
-        "ask", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off"
+        "query", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off"
     )
 
 
@@ -198,7 +198,7 @@ def boots_fail(cluster):
 
 
 def all_power_commands_fail(cluster):
-    for action in ("on", "off", "ask"):
+    for action in ("on", "off", "query"):
         cluster.set_power_script(action, "m", commands_sent=0, code=1)
     cluster.create_claim()
 

@@ -9,7 +9,7 @@ from homelab_api.core import Job, Secret
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.power.request import COMMAND
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
-from homelab_autoscaler.slot.job_identity import ENV_OPERATION, ENV_SLOT, identify_job
+from homelab_autoscaler.slot.job_identity import ENV_JOB_TYPE, ENV_SLOT, identify_job
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -25,7 +25,7 @@ def job(name, env=None, **metadata):
 
 
 FORGED_JOBS = {
-    "variables": job("forged", {ENV_OPERATION: "shutdown", ENV_SLOT: "m"}),
+    "variables": job("forged", {ENV_JOB_TYPE: "shutdown", ENV_SLOT: "m"}),
     "labels": job("forged", labels={**SHUTDOWN, names.LABEL_NODE: "m"}),
     "owner": job("forged", labels=SHUTDOWN, ownerReferences=[SLOT_OWNER]),
     "mixed": job("forged", {ENV_SLOT: "m"}, labels=SHUTDOWN),

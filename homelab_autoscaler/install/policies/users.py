@@ -27,7 +27,7 @@ from homelab_autoscaler.install.policies.builder import (
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.lifecycle.other_controllers import OTHER_CONTROLLERS
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
-from homelab_autoscaler.slot.job_identity import ENV_OPERATION, ENV_SLOT
+from homelab_autoscaler.slot.job_identity import ENV_JOB_TYPE, ENV_SLOT
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, ResourceInfo
@@ -210,7 +210,7 @@ def _jobs_policy(conditions: dict[str, str]) -> Policy:
         return (
             f"'{names.LABEL_NODE}' in {labels} || '{names.LABEL_JOB_TYPE}' in {labels} && "
             f"{or_default(f'{job}.metadata.ownerReferences', '[]')}.exists(owner, owner.kind == '{slots.kind}') || "
-            f"{or_default(f'{container}.env', '[]')}.exists(entry, entry.name in {[ENV_OPERATION, ENV_SLOT]}) || "
+            f"{or_default(f'{container}.env', '[]')}.exists(entry, entry.name in {[ENV_JOB_TYPE, ENV_SLOT]}) || "
             f"{or_default(f'{job}.spec.template.spec.hostNetwork', 'false')} && has({container}.command) && "
             f"{container}.command in {[list(COMMAND), list(PROBE_COMMAND)]}"
         )
@@ -225,7 +225,7 @@ def _jobs_policy(conditions: dict[str, str]) -> Policy:
                 # A slot author already decides what these Jobs run. The garbage collector passes this check too.
                 f"!variables.isPowerJob || {_may('patch', slots)}",
                 f"only the operator can create or change a power Job. To run your own Job, remove the label "
-                f"{names.LABEL_NODE}, the variables {ENV_OPERATION} and {ENV_SLOT}, and owners of the kind Node. "
+                f"{names.LABEL_NODE}, the variables {ENV_JOB_TYPE} and {ENV_SLOT}, and owners of the kind Node. "
                 "Do not run a power driver with hostNetwork",
             )
         ],

@@ -27,7 +27,7 @@ from homelab_autoscaler.install.policies.builder import (
 from homelab_autoscaler.install.policies.pod_security import pod_variables, restricted_validations
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
 from homelab_autoscaler.power import request
-from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
+from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -63,13 +63,13 @@ _ALLOWED_VOLUMES: Final = (
 _LITERAL_VARIABLES: Final = [
     ENV_SLOT,
     ENV_SLOT_UID,
-    ENV_OPERATION,
+    ENV_JOB_TYPE,
     ENV_CLAIM_UID,
     "HOMELAB_CLAIM",
     "HOMELAB_NODE",
     "JOB_NAME",
-    request.ENV_SECRETS,
-    request.ENV_MESSAGE,
+    request.ENV_SECRET_DIRS,
+    request.ENV_MESSAGE_PATH,
 ]
 """Other variables, such as PYTHONPATH, could change what the container runs."""
 _ONLY_WAKE_PODS: Final = "only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod"

@@ -262,8 +262,7 @@ def runs_power_driver(job: Job) -> bool:
 def was_unsuspended_by_operator(job: Job) -> bool:
     """Return whether the Job has the token that `JobClient.unsuspend` writes for the Job's claim or slot.
 
-    Older operator versions wrote neither a token nor the environment variables that identify a Job. Their Jobs are
-    assumed to have been unsuspended by the operator.
+    The result is also True for a Job of homecluster-dev/homelab-autoscaler, so that it is left to finish.
     """
     job_id = identify_job(job)
     if job_id is None or not job_id.from_env:

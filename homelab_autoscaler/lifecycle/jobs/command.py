@@ -28,9 +28,9 @@ from homelab_api.v2alpha1.power import Placement, PowerOn
 from homelab_autoscaler import package_version
 from homelab_autoscaler.power.request import (
     COMMAND,
-    ENV_MESSAGE,
+    ENV_MESSAGE_PATH,
     ENV_REQUEST,
-    ENV_SECRETS,
+    ENV_SECRET_DIRS,
     ENV_UNSUSPEND_TOKEN,
     MESSAGE_PATH,
     PROBE_COMMAND,
@@ -150,7 +150,7 @@ def _probe_steps(slot: Node) -> list[DriverStep]:
     power = slot.spec.power
     steps: list[DriverStep] = []
     for step in (*driver_steps(power, PowerAction.ON), *driver_steps(power, PowerAction.OFF)) if power else ():
-        if (without_wait := replace(step, then_wait=0)) not in steps:
+        if (without_wait := replace(step, then_wait_seconds=0)) not in steps:
             steps.append(without_wait)
     return sorted(steps, key=_probe_preference)
 
@@ -205,10 +205,12 @@ def driver_steps(power: SlotPower, action: PowerAction) -> tuple[DriverStep, ...
     return _configured_steps(action_spec, STARTUP_DRIVERS if action is PowerAction.ON else SHUTDOWN_DRIVERS)
 
 
-def _configured_steps(spec: KubeModel, drivers: tuple[str, ...], then_wait: int = 0) -> tuple[DriverStep, ...]:
+def _configured_steps(spec: KubeModel, drivers: tuple[str, ...], then_wait_seconds: int = 0) -> tuple[DriverStep, ...]:
     """Return a step for each of `drivers` whose field is set in `spec`."""
     configured: JsonObject = spec.to_json()
-    return tuple(DriverStep(driver, configured[driver], then_wait) for driver in drivers if driver in configured)
+    return tuple(
+        DriverStep(driver, configured[driver], then_wait_seconds) for driver in drivers if driver in configured
+    )
 
 
 _SECRET_VOLUME_PREFIX: Final = "power-secrets"  # noqa: S105 - a name, not a credential
@@ -239,8 +241,8 @@ def configure_driver_container(
     container["env"] += [
         _env_from_annotation(ENV_REQUEST, names.ANNOTATION_POWER_REQUEST),
         _env_from_annotation(ENV_UNSUSPEND_TOKEN, names.ANNOTATION_UNSUSPEND_TOKEN),
-        {"name": ENV_SECRETS, "value": ":".join(secret_paths.values())},
-        {"name": ENV_MESSAGE, "value": MESSAGE_PATH},
+        {"name": ENV_SECRET_DIRS, "value": ":".join(secret_paths.values())},
+        {"name": ENV_MESSAGE_PATH, "value": MESSAGE_PATH},
     ]
     # Avoid a pull, because the image registry may run on the machine that is still off.
     container["imagePullPolicy"] = "IfNotPresent"

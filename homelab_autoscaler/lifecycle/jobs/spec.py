@@ -17,7 +17,7 @@ from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_autoscaler.claim.names import job_name, label_value, slot_labels
 from homelab_autoscaler.lifecycle.jobs.command import configure_driver_container, lan_affinity
 from homelab_autoscaler.power.request import CONTAINER
-from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
+from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID
 from homelab_autoscaler.slot.pod_policy import TOKEN_DIRECTORY, token_not_mounted_reason
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def shutdown_job_name(slot: Node, sequence: int) -> str:
 
 def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's identity
     name: str,
-    operation: str,
+    job_type: str,
     slot: Node,
     claim: NodeClaim | None,
     command: PowerCommand,
@@ -90,7 +90,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
 
     Args:
         name: The Job's deterministic name.
-        operation: `startup`, `shutdown`, `reclaim` or `probe`.
+        job_type: `startup`, `shutdown`, `reclaim` or `probe`.
         slot: An owner of the Job. It is the controller owner if there is no claim.
         claim: The claim that requests the operation, which becomes the controller owner.
         command: What the Job runs: a power driver, with its instructions in `command.request`, or a script.
@@ -102,13 +102,13 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
     annotations = {names.ANNOTATION_SAFE_TO_EVICT: "false", names.ANNOTATION_COMMAND_DIGEST: command.digest()}
     if command.request is not None:
         annotations[names.ANNOTATION_POWER_REQUEST] = command.request.to_json()
-    labels = {**slot_labels(slot), names.LABEL_JOB_TYPE: operation}
+    labels = {**slot_labels(slot), names.LABEL_JOB_TYPE: job_type}
     if claim is None:
         owners = [slot.owner_reference(controller=True)]
     else:
         labels[names.LABEL_NODECLAIM] = label_value(claim.name, claim.uid)
         owners = [claim.owner_reference(controller=True), slot.owner_reference()]
-    pod_spec = _pod_spec(name, operation, slot, claim, command, options)
+    pod_spec = _pod_spec(name, job_type, slot, claim, command, options)
     lan_expressions = lan_affinity(command.lan, options.lans()) if command.lan else []
     # A power driver uses the operator's image. A script, which has no `request`, uses its own.
     preferred_node = options.image_node if command.request else ""
@@ -121,7 +121,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
             "ownerReferences": [reference.to_json() for reference in owners],
         },
         "spec": {
-            "suspend": operation != names.JOB_TYPE_PROBE,
+            "suspend": job_type != names.JOB_TYPE_PROBE,
             "backoffLimit": 0,
             "activeDeadlineSeconds": pod.timeout_seconds,
             "ttlSecondsAfterFinished": pod.job_ttl,
@@ -134,13 +134,13 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
 
 
 def _pod_spec(  # noqa: PLR0917 - see build_job
-    name: str, operation: str, slot: Node, claim: NodeClaim | None, command: PowerCommand, options: JobOptions
+    name: str, job_type: str, slot: Node, claim: NodeClaim | None, command: PowerCommand, options: JobOptions
 ) -> JsonObject:
     job_env = {
         # These variables identify the Job (see `slot.job_identity`). Unlike labels, they are immutable.
         ENV_SLOT: slot.name,
         ENV_SLOT_UID: slot.uid,
-        ENV_OPERATION: operation,
+        ENV_JOB_TYPE: job_type,
         ENV_CLAIM_UID: claim.uid if claim else "",
         "HOMELAB_CLAIM": claim.name if claim else "",
         "HOMELAB_NODE": slot.spec.kubernetes_node_name,

@@ -69,8 +69,7 @@ def _report_non_shutdown_job(deps: Dependencies, snapshot: SlotSnapshot, job: Jo
 
 def _detect_tampering(job: Job) -> _Tampering | None:
     if job.suspended:
-        # Both tests are needed. `was_unsuspended_by_operator` checks that the token belongs to this Job's claim or
-        # slot, but it is also True for a Job from an older version, which has no token. `has_token` excludes that Job.
+        # `has_token` excludes a Job of homecluster-dev/homelab-autoscaler.
         has_token = names.ANNOTATION_UNSUSPEND_TOKEN in template_annotations(job)
         if has_token and was_unsuspended_by_operator(job) and not job.finished:
             message = (

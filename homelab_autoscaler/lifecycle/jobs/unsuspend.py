@@ -141,8 +141,6 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     if remaining:
         return Blocked.without_condition("DrainIncomplete", remaining, Effect.DELAY)
     digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
-    if not digest:
-        return None  # An older version of the operator created the Job.
     command = build_power_command(uncached.slot, _POWER_ACTIONS[operation], ctx.deps.job_options.driver_image())
     if digest != command.digest():
         return Blocked.without_condition(

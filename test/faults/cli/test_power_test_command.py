@@ -75,7 +75,7 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
     def on_sleep():
         assert not adopted_cluster.increase_size(), "the slot is not available for scale-up"
         adopted_cluster.set_power_script(
-            "ask",
+            "query",
             "m",
             commands_sent=0,
             termination_message=f"done: asked [meter {3 if adopted_cluster.power() == 'off' else 61}.2 W]",
@@ -149,7 +149,7 @@ def test_operator_restores_power_state_when_cli_loses_connection(cluster, initia
 
 
 def test_failed_probe_stops_the_test_before_the_drain(adopted_cluster):
-    adopted_cluster.set_power_script("ask", "m", commands_sent=0, code=11, termination_message="wrong password")
+    adopted_cluster.set_power_script("query", "m", commands_sent=0, code=11, termination_message="wrong password")
     with pytest.raises(CommandError, match="wrong password"):
         run_power_test(adopted_cluster)
     assert ready_claim_calls(adopted_cluster) == ["Adopt"]

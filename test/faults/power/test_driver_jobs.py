@@ -260,7 +260,7 @@ def request_probe(cluster, value):
 
 @pytest.mark.requirement("FIELD-2")
 def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
-    redfish_cluster.set_power_script("ask", "m", image_missing=True)
+    redfish_cluster.set_power_script("query", "m", image_missing=True)
     request_probe(redfish_cluster, "1")
     redfish_cluster.until(
         "reported", lambda: "cannot start: ImagePullBackOff" in str(redfish_cluster.slot().status.conditions), within=10
@@ -293,10 +293,10 @@ def test_power_state_is_reported_as_condition_and_probed_after_five_minutes(redf
 @pytest.mark.slow
 def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
     redfish_cluster.run(30)
-    redfish_cluster.set_power_script("ask", "m", hangs=True)
+    redfish_cluster.set_power_script("query", "m", hangs=True)
     request_probe(redfish_cluster, "1")
     redfish_cluster.until(
-        "the probe runs", lambda: ("ask", "m") in [run[:2] for run in redfish_cluster.scripts.runs], within=30
+        "the probe runs", lambda: ("query", "m") in [run[:2] for run in redfish_cluster.scripts.runs], within=30
     )
     claim = redfish_cluster.claim_and_wait_until_ready()
     assert redfish_cluster.slot().status.last_claim is None
@@ -331,7 +331,7 @@ def test_probe_with_a_transcript_is_kept_until_the_next_probe_or_its_ttl(redfish
 def test_two_contradicting_probes_set_power_mismatch(redfish_cluster):
     claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.set_power_script(
-        "ask", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off"
+        "query", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off"
     )
     redfish_cluster.run(400)
     assert probe_count(redfish_cluster) == 1
@@ -368,7 +368,7 @@ def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval
         cluster.start()
         cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
         cluster.set_power_script("on", "m")
-        script_driver_result(cluster, "ask", 0, f"{answer}: redfish: the machine is {answer}")
+        script_driver_result(cluster, "query", 0, f"{answer}: redfish: the machine is {answer}")
         ready_at = cluster.refetch(cluster.claim_and_wait_until_ready()).status.ready_at
         if downtime:
             cluster.kill_operator()
@@ -389,7 +389,7 @@ def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, k
         cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
         for action in ("on", "off"):
             cluster.set_power_script(action, "m")
-        script_driver_result(cluster, "ask", 0, f"{answer}: redfish: the machine is {answer}")
+        script_driver_result(cluster, "query", 0, f"{answer}: redfish: the machine is {answer}")
         claim = cluster.claim_and_wait_until_ready()
         cluster.delete_claim(claim)
         cluster.run(200)
@@ -412,7 +412,7 @@ def test_login_can_be_checked_during_a_freeze_without_a_power_command(redfish_cl
 @pytest.mark.exhaustive
 def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish_cluster):
     redfish_cluster.set_power_script("on", "m", seconds=10)
-    redfish_cluster.set_power_script("ask", "m", commands_sent=0, code=1)
+    redfish_cluster.set_power_script("query", "m", commands_sent=0, code=1)
     redfish_cluster.create_claim()
     redfish_cluster.run(2)
     request_probe(redfish_cluster, "1")
@@ -429,7 +429,7 @@ def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish
 def test_probe_without_response_fails_only_while_the_node_is_running(redfish_cluster, running, outcome):
     if running:
         redfish_cluster.claim_and_wait_until_ready()
-    script_driver_result(redfish_cluster, "ask", 15, "no response: ssh: the machine does not respond")
+    script_driver_result(redfish_cluster, "query", 15, "no response: ssh: the machine does not respond")
     request_probe(redfish_cluster, "1")
     redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).result, within=30)
     assert ProbeRecord.read(redfish_cluster.slot()).outcome == outcome
@@ -541,7 +541,7 @@ def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, confi
     cluster.add_machine(slot={**redfish_slot_spec("m"), "power": power})
     cluster.set_power_script("on", "m")
     cluster.claim_and_wait_until_ready()
-    script_driver_result(cluster, "ask", 0, "done: wakeOnLan: 10.0.0.31 has the MAC address 52:54:00:12:34:ab")
+    script_driver_result(cluster, "query", 0, "done: wakeOnLan: 10.0.0.31 has the MAC address 52:54:00:12:34:ab")
     probe_request = {"annotations": {names.ANNOTATION_PROBE: f"{MAC_PROBE_PREFIX}1"}}
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": probe_request}))
     cluster.until("answered", lambda: ProbeRecord.read(cluster.slot()).answer, within=30)

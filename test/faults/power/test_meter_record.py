@@ -37,7 +37,7 @@ def shutdown_requests(cluster):
 
 
 def probe(cluster, trigger, message):
-    cluster.set_power_script("ask", "m", commands_sent=0, termination_message=message)
+    cluster.set_power_script("query", "m", commands_sent=0, termination_message=message)
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_PROBE: trigger}}}))
     cluster.until(
         "answered", lambda: ProbeRecord.read(cluster.slot()).answer.startswith(message.partition(" [")[0]), within=60

@@ -25,9 +25,9 @@ from homelab_autoscaler.power.driver import ConnectError, CredentialsError, Exit
 from homelab_autoscaler.power.drivers import driver_class, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
 from homelab_autoscaler.power.request import (
-    ENV_MESSAGE,
+    ENV_MESSAGE_PATH,
     ENV_REQUEST,
-    ENV_SECRETS,
+    ENV_SECRET_DIRS,
     DriverStep,
     PowerAction,
     PowerRequest,
@@ -270,7 +270,7 @@ def execute_request(request, context):
     password = context.secret("device", "password")
     print(password)
     os.write(2, password.encode())
-    os.system("cat $HOMELAB_POWER_SECRETS/password")
+    os.system("cat $HOMELAB_SECRET_DIRS/password")
     logging.warning("login with %r", password)
     thread = threading.Thread(target=int, args=(password,))
     thread.start()
@@ -288,8 +288,8 @@ def run_job(runner, folder, script, step, *, debug=False):
     environment = {
         **os.environ,
         ENV_REQUEST: PowerRequest(PowerAction.QUERY, (step,), 60, debug).to_json(),
-        ENV_SECRETS: str(folder / "device"),
-        ENV_MESSAGE: str(folder / "message"),
+        ENV_SECRET_DIRS: str(folder / "device"),
+        ENV_MESSAGE_PATH: str(folder / "message"),
     }
     command = [sys.executable, "-c", script]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=90, check=False)

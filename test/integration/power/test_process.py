@@ -16,9 +16,9 @@ from devices.http import PASSWORD, Redfish
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import DriverContext, ExitCode
 from homelab_autoscaler.power.request import (
-    ENV_MESSAGE,
+    ENV_MESSAGE_PATH,
     ENV_REQUEST,
-    ENV_SECRETS,
+    ENV_SECRET_DIRS,
     ENV_UNSUSPEND_TOKEN,
     DriverStep,
     PowerAction,
@@ -41,7 +41,7 @@ def bmc(tmp_path):
 def environment(bmc, **overrides):
     request = PowerRequest(PowerAction.ON, (DriverStep(bmc.driver, bmc.settings()),), 60)
     message = bmc.folder / "message"
-    job = {ENV_REQUEST: request.to_json(), ENV_SECRETS: str(bmc.folder / "device"), ENV_MESSAGE: str(message)}
+    job = {ENV_REQUEST: request.to_json(), ENV_SECRET_DIRS: str(bmc.folder / "device"), ENV_MESSAGE_PATH: str(message)}
     return {**os.environ, **job, **overrides}, message
 
 
@@ -124,8 +124,8 @@ def test_transcript_is_in_the_log_while_the_device_hangs_and_survives_a_signal(b
 def main(bmc, capsys):
     """Run a Job in this process. Return its exit code and termination message."""
 
-    def call(request, *, released="lease/1/claim", **options):
-        variables, message = environment(bmc, **{ENV_REQUEST: request, ENV_UNSUSPEND_TOKEN: released})
+    def call(request, *, token="lease/1/claim", **options):
+        variables, message = environment(bmc, **{ENV_REQUEST: request, ENV_UNSUSPEND_TOKEN: token})
         handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)}
         try:
             code = run.main(variables, sys.stdout, **options)
@@ -145,12 +145,12 @@ def main(bmc, capsys):
         (
             PowerAction.QUERY,
             {},
-            {"query_only": True, "released": ""},
+            {"query_only": True, "token": ""},
             ExitCode.DONE,
             "off: redfish: the machine is off",
         ),
         (PowerAction.ON, {}, {"query_only": True}, ExitCode.SETTING, "invalid settings: a probe cannot change"),
-        (PowerAction.ON, {}, {"released": ""}, ExitCode.SETTING, "invalid settings: this Job was not started"),
+        (PowerAction.ON, {}, {"token": ""}, ExitCode.SETTING, "invalid settings: this Job was not started"),
         (PowerAction.ON, {"address": 1}, {}, ExitCode.SETTING, "invalid settings: redfish.address: "),
         (
             PowerAction.ON,
@@ -186,7 +186,7 @@ def test_job_that_changes_the_power_state_writes_no_transcript(bmc, main):
 
 
 def test_job_reports_an_invalid_request_or_secret_as_a_setting_error(bmc, main):
-    assert main("{}") == (ExitCode.SETTING, "invalid settings: invalid power request: KeyError('steps') in '{}'")
+    assert main("{}") == (ExitCode.SETTING, "invalid settings: invalid power request: Field required in '{}'")
     request = PowerRequest(
         PowerAction.ON, (DriverStep("redfish", bmc.settings() | {"caSecretName": "device"}),), 60
     ).to_json()

@@ -106,9 +106,9 @@ def wake(namespace, mac=SLEEPING_MAC, secrets="", action=PowerAction.ON, **setti
     """Run a power Job's process in a namespace. Return its exit code and output."""
     request = PowerRequest(action, (DriverStep("wakeOnLan", {"mac": mac, **settings}),), 60)
     variables = {
-        "HOMELAB_POWER_ORDER": request.to_json(),
-        "HOMELAB_POWER_RELEASED": "a/1/b",
-        "HOMELAB_POWER_SECRETS": secrets,
+        "HOMELAB_POWER_REQUEST": request.to_json(),
+        "HOMELAB_UNSUSPEND_TOKEN": "a/1/b",
+        "HOMELAB_SECRET_DIRS": secrets,
     }
     command = ["ip", "netns", "exec", namespace, sys.executable, "-m", "homelab_autoscaler.cli", "power", "run"]
     done = subprocess.run(

@@ -19,7 +19,7 @@ from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, ReclaimCondition, SlotCondition
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
+from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 TICK = 10
@@ -373,7 +373,7 @@ def _normalize_claim(body):
     return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
 
 
-_JOB_IDENTITY_ENV = {ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID}
+_JOB_IDENTITY_ENV = {ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID}
 
 
 def _template(template):

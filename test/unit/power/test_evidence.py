@@ -273,7 +273,7 @@ def test_power_stays_on_if_the_job_is_too_short_for_the_operating_system_to_fini
 
 def test_long_wait_after_a_hung_step_leaves_time_for_the_relay():
     world = World(HANGS_WITH_NETWORK)
-    assert world.run(PowerAction.OFF, replace(SSH, then_wait=120), CUT_RUNNING)[0] is ExitCode.DONE
+    assert world.run(PowerAction.OFF, replace(SSH, then_wait_seconds=120), CUT_RUNNING)[0] is ExitCode.DONE
     assert world.now < 290
 
 

@@ -281,7 +281,7 @@ def test_hanging_step_leaves_the_next_step_enough_time_to_force_power_off(device
     driver_type.model = GracefulShutdownSettings
     monkeypatch.setattr(run, "driver_class", lambda *_: driver_type)
     steps = (DriverStep("ssh", {}), DriverStep("redfish", {"hardAfterSeconds": 120}))
-    code, _ = run.execute_request(PowerRequest(PowerAction.OFF, steps, timeout=300), device.context)
+    code, _ = run.execute_request(PowerRequest(PowerAction.OFF, steps, timeout_seconds=300), device.context)
     assert code is ExitCode.DONE
     assert device.commands() == ["off", "off", "force_off"]
 

@@ -110,7 +110,7 @@ def test_claim_recreated_for_another_slot_is_indexed_only_there(make_claim, make
 def test_job_is_indexed_by_its_environment_variables_not_labels_or_owners(make_job, make_slot):
     index = PoolIndex()
     job = make_job(make_slot("w1"), "startup")
-    variables = {"HOMELAB_OPERATION": "startup", "HOMELAB_SLOT": "w1", "HOMELAB_SLOT_UID": "u"}
+    variables = {"HOMELAB_JOB_TYPE": "startup", "HOMELAB_SLOT": "w1", "HOMELAB_SLOT_UID": "u"}
     env = [{"name": name, "value": value} for name, value in variables.items()]
     bare = job.metadata.model_copy(update={"labels": {}, "owner_references": []})
     spec = job.spec.model_copy(update={"template": {"spec": {"containers": [{"env": env}]}}})

@@ -37,7 +37,7 @@ def test_identity_ignores_changed_labels_and_owners(make, rewritten, with_claim)
     assert identify_job(Job.from_json(body)) == JobIdentity("shutdown", "worker-01", requester_uid, from_env=True)
 
 
-def test_job_of_earlier_version_is_identified_by_labels_and_owners(make):
+def test_job_of_previous_controller_is_identified_by_labels_and_owners(make):
     job = make.job("startup", owner="uid-c")
     assert job_type(job) == "startup"
     assert job_slot_name(job) == "worker-01"
@@ -56,7 +56,7 @@ def test_foreign_job_of_any_shape_has_no_identity(template):
     assert is_requested_by(job, "") is False
 
 
-@pytest.mark.parametrize("env", [None, {}, [1], [{"name": 1}], [{"name": "HOMELAB_OPERATION", "value": "dance"}]])
+@pytest.mark.parametrize("env", [None, {}, [1], [{"name": 1}], [{"name": "HOMELAB_JOB_TYPE", "value": "dance"}]])
 def test_job_with_malformed_env_has_no_identity(env):
     spec = {"containers": [{"name": "c", "env": env}]}
     assert identify_job(Job.from_json({"metadata": {"name": "j"}, "spec": {"template": {"spec": spec}}})) is None

@@ -1441,10 +1441,10 @@ spec:
         scope: '*'
   validations:
     - expression: '!variables.isPowerJob || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''patch'').allowed()'
-      message: 'only the operator can create or change a power Job. To run your own Job, remove the label infra.homecluster.dev/node, the variables HOMELAB_OPERATION and HOMELAB_SLOT, and owners of the kind Node. Do not run a power driver with hostNetwork'
+      message: 'only the operator can create or change a power Job. To run your own Job, remove the label infra.homecluster.dev/node, the variables HOMELAB_JOB_TYPE and HOMELAB_SLOT, and owners of the kind Node. Do not run a power driver with hostNetwork'
       reason: Forbidden
   variables:
-    - expression: '''infra.homecluster.dev/node'' in (object != null && has(object.metadata.labels) ? object.metadata.labels : {}) || ''type'' in (object != null && has(object.metadata.labels) ? object.metadata.labels : {}) && (has(object.metadata.ownerReferences) ? object.metadata.ownerReferences : []).exists(owner, owner.kind == ''Node'') || (has(object.spec.template.spec.containers[0].env) ? object.spec.template.spec.containers[0].env : []).exists(entry, entry.name in [''HOMELAB_OPERATION'', ''HOMELAB_SLOT'']) || (has(object.spec.template.spec.hostNetwork) ? object.spec.template.spec.hostNetwork : false) && has(object.spec.template.spec.containers[0].command) && object.spec.template.spec.containers[0].command in [[''homelab-autoscaler'', ''power'', ''run''], [''homelab-autoscaler'', ''power'', ''probe'']] || oldObject != null && (''infra.homecluster.dev/node'' in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) || ''type'' in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) && (has(oldObject.metadata.ownerReferences) ? oldObject.metadata.ownerReferences : []).exists(owner, owner.kind == ''Node'') || (has(oldObject.spec.template.spec.containers[0].env) ? oldObject.spec.template.spec.containers[0].env : []).exists(entry, entry.name in [''HOMELAB_OPERATION'', ''HOMELAB_SLOT'']) || (has(oldObject.spec.template.spec.hostNetwork) ? oldObject.spec.template.spec.hostNetwork : false) && has(oldObject.spec.template.spec.containers[0].command) && oldObject.spec.template.spec.containers[0].command in [[''homelab-autoscaler'', ''power'', ''run''], [''homelab-autoscaler'', ''power'', ''probe'']])'
+    - expression: '''infra.homecluster.dev/node'' in (object != null && has(object.metadata.labels) ? object.metadata.labels : {}) || ''type'' in (object != null && has(object.metadata.labels) ? object.metadata.labels : {}) && (has(object.metadata.ownerReferences) ? object.metadata.ownerReferences : []).exists(owner, owner.kind == ''Node'') || (has(object.spec.template.spec.containers[0].env) ? object.spec.template.spec.containers[0].env : []).exists(entry, entry.name in [''HOMELAB_JOB_TYPE'', ''HOMELAB_SLOT'']) || (has(object.spec.template.spec.hostNetwork) ? object.spec.template.spec.hostNetwork : false) && has(object.spec.template.spec.containers[0].command) && object.spec.template.spec.containers[0].command in [[''homelab-autoscaler'', ''power'', ''run''], [''homelab-autoscaler'', ''power'', ''probe'']] || oldObject != null && (''infra.homecluster.dev/node'' in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) || ''type'' in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) && (has(oldObject.metadata.ownerReferences) ? oldObject.metadata.ownerReferences : []).exists(owner, owner.kind == ''Node'') || (has(oldObject.spec.template.spec.containers[0].env) ? oldObject.spec.template.spec.containers[0].env : []).exists(entry, entry.name in [''HOMELAB_JOB_TYPE'', ''HOMELAB_SLOT'']) || (has(oldObject.spec.template.spec.hostNetwork) ? oldObject.spec.template.spec.hostNetwork : false) && has(oldObject.spec.template.spec.containers[0].command) && oldObject.spec.template.spec.containers[0].command in [[''homelab-autoscaler'', ''power'', ''run''], [''homelab-autoscaler'', ''power'', ''probe'']])'
       name: isPowerJob
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -1813,7 +1813,7 @@ spec:
     - expression: '(has(object.spec.volumes) ? object.spec.volumes : []).all(v, has(v.secret) && variables.powerRequest.contains(''"secureOnSecretName": "'' + v.secret.secretName + ''"'')) && !has(variables.container.envFrom) && variables.env.all(e, !has(e.valueFrom) || has(e.valueFrom.fieldRef))'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must not use any Secret except the one in secureOnSecretName'
       reason: Forbidden
-    - expression: '!(has(object.spec.enableServiceLinks) ? object.spec.enableServiceLinks : true) && variables.env.all(e, has(e.valueFrom) ? e.name in variables.fieldPaths && e.valueFrom.fieldRef.fieldPath == variables.fieldPaths[e.name] : e.name in [''HOMELAB_SLOT'', ''HOMELAB_SLOT_UID'', ''HOMELAB_OPERATION'', ''HOMELAB_CLAIM_UID'', ''HOMELAB_CLAIM'', ''HOMELAB_NODE'', ''JOB_NAME'', ''HOMELAB_POWER_SECRETS'', ''HOMELAB_POWER_MESSAGE''])'
+    - expression: '!(has(object.spec.enableServiceLinks) ? object.spec.enableServiceLinks : true) && variables.env.all(e, has(e.valueFrom) ? e.name in variables.fieldPaths && e.valueFrom.fieldRef.fieldPath == variables.fieldPaths[e.name] : e.name in [''HOMELAB_SLOT'', ''HOMELAB_SLOT_UID'', ''HOMELAB_JOB_TYPE'', ''HOMELAB_CLAIM_UID'', ''HOMELAB_CLAIM'', ''HOMELAB_NODE'', ''JOB_NAME'', ''HOMELAB_SECRET_DIRS'', ''HOMELAB_MESSAGE_PATH''])'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must have only the operator''s environment variables'
       reason: Forbidden
     - expression: '(has(variables.container.volumeMounts) ? variables.container.volumeMounts : []).all(m, m.mountPath.matches(''^/var/run/homelab/secrets/[a-z0-9][-.a-z0-9]*$'')) && variables.container.terminationMessagePath == ''/dev/termination-log'''
@@ -1824,11 +1824,11 @@ spec:
       name: container
     - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: annotations
-    - expression: '''infra.homecluster.dev/power-order'' in variables.annotations ? variables.annotations[''infra.homecluster.dev/power-order''] : '''''
+    - expression: '''infra.homecluster.dev/power-request'' in variables.annotations ? variables.annotations[''infra.homecluster.dev/power-request''] : '''''
       name: powerRequest
     - expression: '(has(variables.container.env) ? variables.container.env : [])'
       name: env
-    - expression: '{''HOMELAB_POWER_ORDER'': "metadata.annotations[''infra.homecluster.dev/power-order'']", ''HOMELAB_POWER_RELEASED'': "metadata.annotations[''infra.homecluster.dev/released'']"}'
+    - expression: '{''HOMELAB_POWER_REQUEST'': "metadata.annotations[''infra.homecluster.dev/power-request'']", ''HOMELAB_UNSUSPEND_TOKEN'': "metadata.annotations[''infra.homecluster.dev/unsuspend-token'']"}'
       name: fieldPaths
 ---
 apiVersion: admissionregistration.k8s.io/v1

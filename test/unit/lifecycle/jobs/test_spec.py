@@ -80,7 +80,7 @@ def test_env_contains_only_slot_variables_and_job_context(make, monkeypatch):
     context = [
         "HOMELAB_SLOT",
         "HOMELAB_SLOT_UID",
-        "HOMELAB_OPERATION",
+        "HOMELAB_JOB_TYPE",
         "HOMELAB_CLAIM_UID",
         "HOMELAB_CLAIM",
         "HOMELAB_NODE",
@@ -273,7 +273,7 @@ def test_each_driver_job_uses_the_placement_and_devices_of_its_direction(make):
         (build_mac_lookup_command(slot, "i"), "a", [("wakeOnLan", 0)]),
     ):
         assert {"nodeSelector": found.pod.node_selector, "tolerations": found.pod.tolerations} == placement(zone)
-        assert [(step.driver, step.then_wait) for step in found.request.steps] == steps
+        assert [(step.driver, step.then_wait_seconds) for step in found.request.steps] == steps
     assert not build_access_check_command(slot, "i").lan, "a pod with the SSH key must not use the host network"
     assert build_power_probe_command(slot, "i").pod.timeout_seconds == 120
     assert build_power_probe_command(slot_with_drivers(make, startup=WAKE, shutdown=SSH), "i") is None
@@ -343,4 +343,4 @@ def test_job_was_unsuspended_by_the_operator_only_with_a_token_for_its_claim(mak
     assert was_unsuspended_by_operator(stored_job(make, token="lease/1/uid-c")) is True
     for token in ("lease/1/uid-other", "1/uid-c", "a/lease/1/uid-c", None):
         assert was_unsuspended_by_operator(stored_job(make, token=token)) is False
-    assert was_unsuspended_by_operator(make.job()), "earlier versions wrote no token"
+    assert was_unsuspended_by_operator(make.job()), "the previous controller writes no token"
