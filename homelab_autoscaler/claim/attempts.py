@@ -68,7 +68,7 @@ def next_attempt(
 
 
 def _was_startup_attempted(claim: NodeClaim) -> bool:
-    """Return whether a power-on was requested, or the claim took over a machine that was already on.
+    """Return whether a power-on was requested, or the claim found its machine already on.
 
     Only a claim that failed with DeadlineExceeded may have failed before that point. The other startup failures occur
     in the Job or after it.
@@ -76,8 +76,8 @@ def _was_startup_attempted(claim: NodeClaim) -> bool:
     status = claim.status
     if status.reason is not Reason.DEADLINE_EXCEEDED:
         return True
-    took_over_running_machine = status.started_at is not None and not status.job_name
-    return status.power_requested_at is not None or took_over_running_machine
+    was_already_on = status.started_at is not None and not status.job_name
+    return status.power_requested_at is not None or was_already_on
 
 
 _NODE_TIMEOUT_REASONS = frozenset({Reason.DEADLINE_EXCEEDED, Reason.READINESS_GATE_TIMEOUT, Reason.STUCK_TRANSITION})

@@ -48,8 +48,8 @@ class ObstacleKind(Enum):
     SHUTDOWN_PENDING = auto()
 
 
-IGNORED_IN_TAKEOVER: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
-"""The obstacles that do not apply to a claim that takes over a running machine."""
+IGNORED_IN_HANDOVER: Final = frozenset({ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
+"""The obstacles that do not apply to the handover of a running machine to a new claim."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,24 +131,24 @@ def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
         yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
 
 
-def can_take_over(inputs: AvailabilityInput) -> bool:
+def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
     """Return whether a new claim may replace the slot's claim, and the machine is booting or can accept pods."""
     active = [claim for claim in inputs.claims if claim.active]
     if inputs.group is None or not active or not all(map(can_hand_over, active)):
         return False
     taints = inputs.group.spec.node_readiness_taints
-    return _has_boot_to_take_over(inputs) or unusable_reason(inputs.node, taints, ignore_own_cordon=True) is None
+    return _has_reusable_startup(inputs) or unusable_reason(inputs.node, taints, ignore_own_cordon=True) is None
 
 
-def _has_boot_to_take_over(inputs: AvailabilityInput) -> bool:
+def _has_reusable_startup(inputs: AvailabilityInput) -> bool:
     """Return whether the machine is booting for a claim that any source may replace, and will then accept pods."""
     is_booting = any(claim.is_starting_up and can_hand_over(claim) for claim in inputs.claims)
     return is_booting and not (inputs.node and has_foreign_cordon(inputs.node))
 
 
 def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
-    if _has_boot_to_take_over(inputs):
-        return  # A new claim inherits the startup and its Job.
+    if _has_reusable_startup(inputs):
+        return  # A new claim reuses the startup and its Job.
     ready = inputs.node.condition("Ready") if inputs.node else None
     if observed_power(inputs.node) is PowerState.ON:
         yield Obstacle(ObstacleKind.ON, "its machine is still on")

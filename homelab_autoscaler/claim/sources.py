@@ -32,7 +32,7 @@ class ClaimSource:
         call: The source's name in the API, stored in `spec.request.call` of its claims.
         description: The requester as shown to users, as in "requested by a schedule".
         requested_by: The `spec.requestedBy` of its claims, if any.
-        machine_already_running: Its claims take over a running machine instead of powering it on.
+        machine_already_running: Its claims are for a running machine, and do not power it on.
         never_powers_on: Its claims wait for a machine that is off, without a deadline, instead of powering it on.
         protects_from_scale_down: Cluster Autoscaler must not remove the node while the claim is active.
         kept_by_provider: The provider never releases its claims, even if Cluster Autoscaler asks for it.
@@ -46,7 +46,7 @@ class ClaimSource:
         restored_after_power_cycle_test: The operator recreates its claim after `power test` has tested the machine. If
             False, `power test` does not test a machine that has such a claim.
         restored_after_power_cut: The operator recreates its claim after UPS shedding. Other sources ask again.
-        yields_to_users: A user's claim takes its machine over, instead of being rejected as a second claim.
+        yields_to_users: Its machine is handed over to a user's claim, instead of being rejected as a second claim.
         is_background: Its claims run a machine that no workload has requested. Every source may take the machine
             over. Cluster Autoscaler sees a free slot, and a failed boot does not count towards the slot's attempts.
         extended_by_cordon: Its claims outlast their expiry while another controller has cordoned the node.

@@ -277,7 +277,7 @@ class ClaimStatusWriter:
         return self._write(claim, {"observedGeneration": current})
 
     def inherit_pending_shutdown(self, claim: NodeClaim) -> NodeClaim:
-        """Record that the claim has taken over the pending shutdown of an earlier claim."""
+        """Record that the claim has received the pending shutdown of an earlier claim."""
         return self._write(claim, {"inheritedDebt": True})
 
     def _write(

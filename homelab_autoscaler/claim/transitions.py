@@ -116,12 +116,12 @@ def is_released_as_unneeded(claim: NodeClaim, group: Group | None) -> bool:
 
 
 def can_hand_over(claim: NodeClaim) -> bool:
-    """Return whether any source may take over the claim's machine: it is a background claim, or was just released."""
+    """Return whether the machine may be handed over to any source: its claim is a background claim or just released."""
     if claim.wants_machine:
         return source_of(claim).is_background
     return claim.active and not demands_power_off(claim) and not claim.status.shutdown_job_name
 
 
 def can_hand_over_to_user(claim: NodeClaim) -> bool:
-    """Return whether a user's claim may take over the claim's machine."""
+    """Return whether the claim's machine may be handed over to a user's claim."""
     return can_hand_over(claim) or (claim.wants_machine and source_of(claim).yields_to_users)

@@ -163,7 +163,7 @@ class EventMappers:
         return self._schedules_of(self.slots_of_group(group))
 
     def schedules_of_same_slot(self, machine: ScheduledMachine) -> list[Request]:
-        """Map a ScheduledMachine to the others for its slot, so that one of them takes over after its deletion."""
+        """Map a ScheduledMachine to the others for its slot, so that one of them owns the slot after its deletion."""
         siblings = [
             other
             for key in slot_of_scheduled_machine(machine)

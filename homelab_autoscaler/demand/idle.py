@@ -149,7 +149,7 @@ def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
     return claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
 
 
-def may_take_over(snapshot: SlotSnapshot, schedules: ScheduleLookup | SlotSchedules, settings: Settings) -> bool:
+def stays_on_for_pods(snapshot: SlotSnapshot, schedules: ScheduleLookup | SlotSchedules, settings: Settings) -> bool:
     """Return whether a pod that needs the machine gets a new claim for it when the owning claim ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
     if claim is None or claim.phase is not ClaimPhase.READY or group is None or node is None:

@@ -17,7 +17,12 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, WakeFor
 from homelab_autoscaler.claim.attempts import creation_backoff
-from homelab_autoscaler.claim.availability import IGNORED_IN_TAKEOVER, ObstacleKind, can_take_over, find_obstacles
+from homelab_autoscaler.claim.availability import (
+    IGNORED_IN_HANDOVER,
+    ObstacleKind,
+    find_obstacles,
+    is_ready_for_handover,
+)
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at, slot_rank
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
@@ -341,7 +346,7 @@ class WakePlanner:
         if key_of(slot) not in self._candidates:
             inputs = self._view.availability(slot)
             assert inputs.group is not None  # The slot was found through its Group.
-            is_running = can_take_over(inputs) or self._is_returned(inputs)
+            is_running = is_ready_for_handover(inputs) or self._is_returned(inputs)
             self._candidates[key_of(slot)] = _Candidate(
                 slot,
                 inputs.group,
@@ -366,7 +371,7 @@ class WakePlanner:
         if not inputs.reclaimed and (reason := self._why_frozen(group)):
             return reason
         for obstacle in find_obstacles(inputs, now, self._settings):
-            if not (is_running and obstacle.kind in IGNORED_IN_TAKEOVER):
+            if not (is_running and obstacle.kind in IGNORED_IN_HANDOVER):
                 self._recheck(exhaustion_ends_at(slot, now, self._settings))
                 return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
         return self._find_wait(slot, is_running=is_running)

@@ -13,7 +13,7 @@ from homelab_api.control_plane import control_plane_marker
 from homelab_api.core import Pod
 from homelab_api.core.batch import JobStatus
 from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim
-from homelab_autoscaler.claim.availability import IGNORED_IN_TAKEOVER, ObstacleKind, find_obstacles
+from homelab_autoscaler.claim.availability import IGNORED_IN_HANDOVER, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.doctor.pool import slow_boot_advice
 from homelab_autoscaler.install.roles import MANAGER
@@ -56,7 +56,7 @@ def power_cycle_blockers(
     ignored_kinds = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
     if restorable_claim(slot_state):
         # The test powers this machine off first, and the operator restores its claim afterwards.
-        ignored_kinds |= IGNORED_IN_TAKEOVER
+        ignored_kinds |= IGNORED_IN_HANDOVER
     yield from (
         obstacle.message for obstacle in find_obstacles(slot_state, now, settings) if obstacle.kind not in ignored_kinds
     )

@@ -271,7 +271,7 @@ def claim_energy(
     The result is the same just before and just after the slot's record changes to off.
 
     Args:
-        claim: Counting starts when its startup Job was unsuspended, or when it took over a running machine.
+        claim: Counting starts when its startup Job was unsuspended, or when it got a running machine.
         slot: The claim's slot.
         outages: The periods without a leading manager.
         now: The end of the period to count.

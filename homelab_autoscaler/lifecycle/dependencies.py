@@ -85,7 +85,7 @@ class ScheduleLookup(Protocol):
 
 
 class SuccessorLookup(Protocol):
-    """Lets a claim source take over a running machine whose claim ends. See `lifecycle/handover.py`."""
+    """Requests the handover of a running machine whose claim ends. See `lifecycle/handover.py`."""
 
     def __call__(self, snapshot: SlotSnapshot, /, *, uncached: bool) -> ClaimRequest | None:
         """Return the claim with which the source requests the machine now, or None. This must not write.
@@ -101,7 +101,7 @@ class Dependencies:
 
     Attributes:
         started_at: When this manager started.
-        successor_lookups: The sources that may take over a machine, in order. A source adds itself in its `setup`.
+        successor_lookups: The sources that may receive a handover, in order. A source adds itself in its `setup`.
         slots: Lists slots from the cache. `groups`, `claims` and `nodes` do the same for their kinds.
         denials: Tracks the requests that the API server denies, so that they can be reported.
         pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `evictor` and `drainer`.

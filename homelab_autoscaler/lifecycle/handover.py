@@ -2,7 +2,7 @@
 
 When a claim ends while a source, such as a schedule, wants the machine, that source gets a *successor* claim. The
 shutdown guard `still_requested` keeps the machine on until the successor exists. From then on, the usual rules for two
-claims apply: the predecessor fails as Superseded, the drain is aborted, and the successor takes over the finalizer and
+claims apply: the predecessor fails as Superseded, the drain is aborted, and the successor gets the finalizer and
 the pending shutdown. The successor is the only write, so a crash cannot leave a handover half done.
 
 This module writes nothing. `controllers/slot/next_claim.py` creates the successor. See docs/design/claims.md.

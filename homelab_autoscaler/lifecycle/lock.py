@@ -4,7 +4,7 @@ The lock is a second line of defense. The main protections are one active claim 
 Jobs that stay suspended until an uncached check passes.
 
 Acquiring and renewing are compare-and-set operations, so two processes cannot both acquire the lock. A new leader
-immediately takes over the locks of earlier leaders of the same leader election Lease. Any other lock is respected until
+immediately acquires the locks of earlier leaders of the same leader election Lease. Any other lock is respected until
 it expires, even if it cannot be parsed. The lock does not stop a paused process that resumes after its lock has
 expired. The uncached check does that.
 
@@ -205,9 +205,9 @@ class SlotLocks:
         return self._client.get(Node, slot.name, slot.namespace)
 
     def renew(self, slot: Node, kind: LockKind) -> None:
-        """Renew the lock of a running operation after half its timeout, or take it over if allowed.
+        """Renew the lock of a running operation after half its timeout, or acquire it if allowed.
 
-        A new leader continues its predecessor's operation and takes over the lock here. Nothing is written if there is
+        A new leader continues its predecessor's operation and acquires the lock here. Nothing is written if there is
         no lock, if the lock is for another operation, or if another process may still be using it.
         """
         lock = read_lock(slot)

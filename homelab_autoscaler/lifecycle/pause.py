@@ -255,7 +255,7 @@ def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the operator may have powered the machine on, for this claim or an earlier one.
 
     The pending shutdown that the claim records for itself when it is committed does not count, and neither does one
-    that it took over in a handover.
+    that it received in a handover.
     """
     if claim.status.power_requested_at is not None:
         return True

@@ -254,7 +254,7 @@ class SlotSnapshot(SlotObjects):
     def unrecorded_startup_job(self) -> Job | None:
         """The owning claim's finished startup Job, if its end still has to be recorded, or None.
 
-        While the claim is pending or booting, only a failed Job is returned, because the readiness gate takes over
+        While the claim is pending or booting, only a failed Job is returned, because the readiness gate continues
         after a successful one. If the claim is being deleted or is terminal, the Job is returned whatever its result,
         as long as the slot is still locked for the startup.
         """

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.startup.takeover import InheritedStartup
+    from homelab_autoscaler.lifecycle.startup.reuse import ReusableStartup
 
 
 class EndEvent(StrEnum):
@@ -85,7 +85,7 @@ class TransitionContext:
         claim: The latest version of the owning claim, or None.
         job: The operation's Job. It is set from the start if an interrupted transition left the Job suspended.
         job_may_exist: True until a check shows that the Job was never created.
-        inherited: The startup of a superseded claim that `claim` takes over, or None.
+        reused_startup: The startup of a superseded claim that `claim` reuses, or None.
     """
 
     def __init__(
@@ -97,7 +97,7 @@ class TransitionContext:
         self.claim = (end and end.claim) or snapshot.owning_claim
         self.job = job
         self.job_may_exist = True
-        self.inherited: InheritedStartup | None = None
+        self.reused_startup: ReusableStartup | None = None
         self._end = end
 
     @cached_property

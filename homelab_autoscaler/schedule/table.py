@@ -180,7 +180,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         ScheduleAction.CONTINUE_REMOVAL,
         (MachinePhase.SHUTTING_DOWN,),
         "The machine is being removed.",
-        "in an open window, take over a slot's machine that is still draining; otherwise finish the removal first",
+        "in an open window, claim a slot's machine that is still draining; otherwise finish the removal first",
     ),
     ScheduleRule(
         "9",

@@ -4,7 +4,7 @@ Other tools also read and write the kind, owner, timestamp and timeout annotatio
 here means the process that holds the lock, not the machine's owner. The operator adds two annotations of its own:
 
 - The leader election Lease under which the lock was taken, so that a later leader need not wait for the lock to expire.
-  The value includes the lock's owner, so it no longer applies after another tool takes the lock over.
+  The value includes the lock's owner, so it no longer applies after another tool acquires the lock.
 - When the operator first saw a lock that is unreadable or dated in the future. Such a lock's expiry counts from then.
 
 An unreadable lock is still respected, because its writer meant to keep others out. See docs/design/state-machine.md.

@@ -198,7 +198,7 @@ def _power_warnings(slot: Node) -> Iterable[str]:
         yield from (f"{path}.{field} {risk}" for field, risk in _RISKY_SETTINGS.items() if settings.get(field))
         # Most smart plugs have no HTTPS, so their owners could not act on this warning.
         if DRIVERS[driver].two_way and str(settings.get("address")).startswith("http:"):
-            yield f"{path}.address is not encrypted, so others on the network can take over the device. Use https://"
+            yield f"{path}.address is not encrypted, so others on the network can control the device. Use https://"
 
 
 def _startup_warnings(slot: Node) -> Iterable[str]:

@@ -14,7 +14,7 @@ def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
         return f"http://{address[1]}"
 
     leader = origin(lab.children.named("manager"))
-    # Give the standby a separate, held Lease so that it cannot take over from a slow leader.
+    # Give the standby a separate, held Lease so that it cannot replace a slow leader.
     held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
     lab.apply({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "held"}, "spec": held})
     standby = origin(lab.children.start("standby", lab.manager_arguments("--lease-name=held", "--lease-duration=1h")))

@@ -125,7 +125,7 @@ def manager(
     leader_elect: Annotated[bool, _flag(_ELECTION, None, "Use leader election.")] = True,
     lease_name: Annotated[str, _flag(_ELECTION, "NAME", "The name of the Lease.")] = "homelab-autoscaler",
     lease_duration: Annotated[
-        str, _flag(_ELECTION, "DURATION", "Time after the last renewal until another replica takes over.")
+        str, _flag(_ELECTION, "DURATION", "Time after the last renewal until another replica becomes the leader.")
     ] = "15s",
     renew_deadline: Annotated[
         str, _flag(_ELECTION, "DURATION", "How long the leader retries a renewal before it exits.")

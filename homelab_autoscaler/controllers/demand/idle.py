@@ -19,7 +19,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import is_released_as_unneeded
-from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, may_take_over, needed_by, plan_releases
+from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, needed_by, plan_releases, stays_on_for_pods
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
@@ -120,7 +120,7 @@ class IdleReconciler:
             group = usage.view.group_of(slot)
             for claim in usage.view.claims_of(slot):
                 try:
-                    if _has_expiry(claim, group):  # `explain` shows which pods would take the machine over.
+                    if _has_expiry(claim, group):  # `explain` shows which pods would keep the machine on.
                         blocking_pods = usage.find_blocking_pods(slot, usage.pods_to_evict(slot))
                         deps.claim_status.set_idle(claim, needed_by(blocking_pods) if blocking_pods else None)
                     elif claim.phase is ClaimPhase.READY and is_released_as_unneeded(claim, group):
@@ -201,14 +201,14 @@ class IdleReconciler:
 
 
 def _has_expiry(claim: NodeClaim, group: Group | None) -> bool:
-    """Return whether the claim is ready, and wake on demand may take its machine over when it expires."""
+    """Return whether the claim is ready, and its machine may be handed over to wake on demand when it expires."""
     is_timed = claim.wants_machine and claim.phase is ClaimPhase.READY and claim.spec.expires_at is not None
     return is_timed and group is not None and group.spec.wake_on_demand is not None and not is_candidate(claim, group)
 
 
 def find_successor(deps: ControllerDependencies, snapshot: SlotSnapshot, /, *, uncached: bool) -> ClaimRequest | None:
     """Request a machine whose claim ends while a pod on it needs it. Otherwise that pod would wake it again."""
-    if snapshot.group is None or not may_take_over(snapshot, deps.schedules, deps.settings):
+    if snapshot.group is None or not stays_on_for_pods(snapshot, deps.schedules, deps.settings):
         return None
     requester, timeout = _find_requester(deps, snapshot, uncached=uncached), snapshot.group.spec.max_node_provision_time
     return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester) if requester else None

@@ -42,7 +42,7 @@ from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_w
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
-from homelab_autoscaler.lifecycle.startup.takeover import find_inherited_startup
+from homelab_autoscaler.lifecycle.startup.reuse import find_reusable_startup
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.maintenance.plan import expiry_to_set, next_wake, plan_wakes, wake_request
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS
@@ -316,7 +316,7 @@ class _Prediction:
                 return
             self._note_delay(blocked.message, blocked.until)
         if claim is not None and operation is Operation.START_NODE:
-            if find_inherited_startup(snapshot, deps.settings) is not None:
+            if find_reusable_startup(snapshot, deps.settings) is not None:
                 self._actions.append(f"continue the boot of machine {name} for claim {claim.name}")
                 return
             if job is None and snapshot.node is not None and is_stale_node(deps, snapshot, snapshot.node):

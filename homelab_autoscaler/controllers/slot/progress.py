@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.fsm import end_operation
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, timeout_start, unusable_node_wait
 from homelab_autoscaler.lifecycle.shutdown import rollback
-from homelab_autoscaler.lifecycle.startup import already_on, takeover
+from homelab_autoscaler.lifecycle.startup import already_on, reuse
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd
 from homelab_autoscaler.phase import MachineState
@@ -40,7 +40,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     # this call, the report would be cleared, because this reconcile does not repeat the denied request.
     deps.denials.keep_pod_denial()
     result = StepResult(requeue_at=rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
-    if (predecessor_job := takeover.running_predecessor_job(snapshot)) is not None:
+    if (predecessor_job := reuse.running_predecessor_job(snapshot)) is not None:
         result |= StepResult(conditions=(conditions.predecessor_starting(predecessor_job.name),))
     result |= _report_already_on_wait(deps, snapshot)
     if snapshot.node is not None and (problem := unusable_node_wait(snapshot)):

@@ -7,7 +7,7 @@ A Job is unsuspended only if a read from the API server, made after the Job was 
 - For a shutdown, the drain is finished.
 - The Job matches the slot's current spec.
 
-The state is read once more afterwards, and `watch.py` takes over from there. See docs/design/crash-safety.md.
+The state is read once more afterwards, and `watch.py` continues from there. See docs/design/crash-safety.md.
 
 Startups and shutdowns also share two steps from here that come before a Job is created: `stop_orphaned_pods` and
 `job_name_conflict`.
@@ -129,7 +129,7 @@ def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached:
         return blocked
     if not ctx.deps.locks.holds(uncached.slot, _LOCK_KINDS[operation]):
         # This process was paused and lost the lock. The new holder finds the Job and decides.
-        return Blocked.without_condition("LockLost", "another operator replica has taken over the slot", Effect.PAUSE)
+        return Blocked.without_condition("LockLost", "another operator replica holds the slot's lock", Effect.PAUSE)
     if blocked is not None:
         return blocked
     return _check_drain_and_job(ctx, operation, uncached)

@@ -128,7 +128,7 @@ def _guard_message(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> str:
     is_startup = job_type(job) == names.JOB_TYPE_STARTUP
     claim = snapshot.owning_claim
     if is_startup and snapshot.extra_claims and not snapshot.is_reclaimed and snapshot.freeze is None:
-        return ""  # The newer claim is about to take this startup over.
+        return ""  # The newer claim is about to reuse this startup.
     operation = Operation.START_NODE if is_startup else Operation.SHUTDOWN_NODE
     # The Job may have been created for an earlier claim. It serves the current one if that needs the same operation.
     inputs = GuardInput(operation, snapshot, deps.settings, RunningOperatorState(deps), claim.uid if claim else "", job)

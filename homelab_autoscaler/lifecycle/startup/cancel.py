@@ -4,7 +4,7 @@ Each startup records a pending shutdown on the slot, so that a cancelled startup
 record is cancelled too if it is certain that no power command was sent: no container of the Job ever ran, or the Job
 was never created. This evidence is kept in memory. After a restart, the command is assumed to have been sent.
 
-If a new claim has superseded the one that created the Job, the Job keeps running for the new claim (see `takeover`),
+If a new claim has superseded the one that created the Job, the Job keeps running for the new claim (see `reuse`),
 unless the Job's container fails to start. See docs/design/crash-safety.md.
 """
 
@@ -17,7 +17,7 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
-from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.lifecycle.startup import reuse
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
@@ -76,7 +76,7 @@ class StartupCanceller:
 
     def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
         """Return when to check whether a superseded claim's Job has started a container, or None."""
-        job = takeover.running_predecessor_job(snapshot)
+        job = reuse.running_predecessor_job(snapshot)
         if job is None:
             return None
         check_at = job_timeout_start(job, snapshot.now) + self._pods.pod_timeout
@@ -84,7 +84,7 @@ class StartupCanceller:
 
     def _job_to_keep(self, snapshot: SlotSnapshot) -> Job | None:
         """Return a superseded claim's Job if it may still power the machine on for the new claim."""
-        job = takeover.running_predecessor_job(snapshot)
+        job = reuse.running_predecessor_job(snapshot)
         if job is not None and self._pods.has_started_or_may_start(job, snapshot.now):
             return job
         return None

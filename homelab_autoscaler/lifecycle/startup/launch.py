@@ -26,7 +26,7 @@ from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_u
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.memory import remember_node
-from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.lifecycle.startup import reuse
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
@@ -40,22 +40,22 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
-def can_take_over(ctx: TransitionContext) -> bool:
-    """Return whether the claim can continue the startup of an earlier claim that it replaced. See `takeover`.
+def can_reuse_startup(ctx: TransitionContext) -> bool:
+    """Return whether the claim can continue the startup of an earlier claim that it replaced. See `reuse`.
 
-    This reads from the API server, and stores that startup in `ctx.inherited` for the callbacks that follow.
+    This reads from the API server, and stores that startup in `ctx.reused_startup` for the callbacks that follow.
 
     Raises:
         RequeueError: That claim's Job is still running.
     """
     deps, snapshot = ctx.deps, ctx.snapshot
-    if not takeover.has_predecessor_job(snapshot):
+    if not reuse.has_predecessor_job(snapshot):
         return False
     uncached = deps.uncached_snapshots.read(*snapshot.key)
-    if uncached is None or takeover.running_predecessor_job(uncached) is not None:
+    if uncached is None or reuse.running_predecessor_job(uncached) is not None:
         raise RequeueError(deps.after_requeue_delay(snapshot.now))
-    ctx.inherited = takeover.find_inherited_startup(uncached, deps.settings)
-    return ctx.inherited is not None
+    ctx.reused_startup = reuse.find_reusable_startup(uncached, deps.settings)
+    return ctx.reused_startup is not None
 
 
 def reload_claim(ctx: TransitionContext) -> None:
@@ -106,8 +106,8 @@ def check_job_name(ctx: TransitionContext) -> None:
 def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
     """Write the lock, the pending shutdown, the power-on record and the slot's finalizer in one patch."""
     deps, snapshot = ctx.deps, ctx.snapshot
-    if ctx.inherited is not None:
-        deps.unlaunched.discard(snapshot.key)  # The inherited Job has sent a power command.
+    if ctx.reused_startup is not None:
+        deps.unlaunched.discard(snapshot.key)  # The reused Job has sent a power command.
     # This is empty if an earlier try has already recorded the pending shutdown.
     new_annotation = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
@@ -182,18 +182,18 @@ def record_power_request(ctx: TransitionContext) -> None:
     ctx.deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=True)
 
 
-def record_takeover(ctx: TransitionContext) -> None:
+def record_reused_startup(ctx: TransitionContext) -> None:
     """Move the claim to `booting` with the superseded claim's Job.
 
-    A crash before this write leaves the claim pending. The next reconcile repeats the takeover, or launches a new
+    A crash before this write leaves the claim pending. The next reconcile reuses the Job again, or launches a new
     startup if the Node should have registered by then.
     """
     claim_status = ctx.deps.claim_status
     claim = ctx.require_claim()
-    inherited = ctx.inherited
-    assert inherited is not None
-    message = power_requested_message(inherited.job.name, ctx.slot.name)
-    message += f" (taken over from the superseded claim {inherited.claim.name})"
+    reused = ctx.reused_startup
+    assert reused is not None
+    message = power_requested_message(reused.job.name, ctx.slot.name)
+    message += f" (reused from the superseded claim {reused.claim.name})"
     node_name = ctx.slot.spec.kubernetes_node_name
     if claim.phase is ClaimPhase.PENDING:
         claim_status.transition(
@@ -202,13 +202,13 @@ def record_takeover(ctx: TransitionContext) -> None:
             Reason.STARTUP_JOB_CREATED,
             message,
             conditions=[new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)],
-            jobName=inherited.job.name,
+            jobName=reused.job.name,
             nodeName=node_name,
-            powerRequestedAt=format_time(inherited.requested_at),
+            powerRequestedAt=format_time(reused.requested_at),
         )
     else:  # The claim is already `booting`, but its own startup was rolled back.
-        claim = claim_status.record_startup_retry(claim, inherited.job.name, node_name)
-        claim_status.set_machine_committed(claim, message, power_requested=True, at=inherited.requested_at)
+        claim = claim_status.record_startup_retry(claim, reused.job.name, node_name)
+        claim_status.set_machine_committed(claim, message, power_requested=True, at=reused.requested_at)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:

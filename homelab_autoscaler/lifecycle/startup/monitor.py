@@ -25,7 +25,7 @@ from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
-from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness, takeover
+from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness, reuse
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import NotFoundError
@@ -47,7 +47,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     group = snapshot.group
     if group is None:  # The readiness gate needs the Group's settings, so wait for the Group.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    predecessor_job = takeover.running_predecessor_job(snapshot)
+    predecessor_job = reuse.running_predecessor_job(snapshot)
     if predecessor_job is not None:
         return _wait_for_predecessor(deps, snapshot, predecessor_job)
     job = next(
@@ -252,7 +252,7 @@ def job_lost_condition(reason: str, message: str) -> Condition:
 
 
 def _belongs_to_claim(job: Job, claim: NodeClaim) -> bool:
-    """Return whether the Job was created for the claim or was taken over by it."""
+    """Return whether the Job was created for the claim or is reused by it."""
     return is_requested_by(job, claim.uid) or (
         job.name == claim.status.job_name and claim.status.power_requested_at is not None
     )

@@ -23,7 +23,7 @@ from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_SLOT
-from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.lifecycle.startup import reuse
 from homelab_autoscaler.lifecycle.startup.in_progress import (
     NamespacedName,
     StartupRequest,
@@ -88,8 +88,8 @@ class StartupThrottle:
     def enqueue(self, snapshot: SlotSnapshot) -> ThrottleWait | None:
         """Queue the owning claim's startup. Return why it has to wait, or None if it may begin now."""
         request = _throttled_request(snapshot)
-        if request is None or takeover.find_inherited_startup(snapshot, self._settings) is not None:
-            return None  # No limit applies, or the claim takes over a startup and sends no power command.
+        if request is None or reuse.find_reusable_startup(snapshot, self._settings) is not None:
+            return None  # No limit applies, or the claim reuses a startup and sends no power command.
         return self._enqueue(request, snapshot.now)
 
     def dequeue(self, snapshot: SlotSnapshot) -> None:

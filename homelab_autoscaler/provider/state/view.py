@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.availability import (
-    IGNORED_IN_TAKEOVER,
+    IGNORED_IN_HANDOVER,
     AvailabilityInput,
-    can_take_over,
     find_obstacles,
+    is_ready_for_handover,
 )
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
@@ -198,7 +198,7 @@ def build_view(
         failed_boots.extend((slot, claim) for claim in visible if is_unacknowledged_boot_failure(claim))
         availability = availability_input(index, slot, claims)
         schedules = index.schedules_of(key_of(slot))
-        is_handover = can_take_over(availability)
+        is_handover = is_ready_for_handover(availability)
         reason = (
             _unavailable_reason(availability, schedules, now, settings, schedule_evaluator, is_handover=is_handover)
             or freeze_message
@@ -258,7 +258,7 @@ def _unavailable_reason(
 ) -> str | None:
     """Return the first reason why the slot cannot be claimed, or None if it is free."""
     for obstacle in find_obstacles(availability, now, settings):
-        if not (is_handover and obstacle.kind in IGNORED_IN_TAKEOVER):
+        if not (is_handover and obstacle.kind in IGNORED_IN_HANDOVER):
             return obstacle.message
     closed = schedule_evaluator.find_closed(schedules, now)
     return closed.message if closed is not None else None

@@ -52,7 +52,7 @@ class LeaderElectionOptions:
     Attributes:
         name: The name of the Lease.
         namespace: The namespace of the Lease. Defaults to the namespace of the client configuration.
-        lease_duration: How long other replicas wait after the last observed change before they take over.
+        lease_duration: How long other replicas wait after the last observed change before they acquire the Lease.
         renew_deadline: How long the leader tries to renew the Lease before it gives up leadership.
         retry_period: The interval between attempts.
         identity: The holder identity of this process.
@@ -168,7 +168,7 @@ class LeaderElector:
                 lease = self._client.get(Lease, self._options.name, self._namespace)
                 if lease.spec.holder_identity != self._options.identity:
                     return False
-                # The same values as client-go writes. An empty holder lets another replica take over at once.
+                # The same values as client-go writes. An empty holder lets another replica acquire the Lease at once.
                 self._patch(
                     lease,
                     {

@@ -77,7 +77,7 @@ _OBSTACLE_REASONS: Final = {
 }
 """The condition reason for each obstacle to claiming a slot. All other obstacles are reported as SlotBusy."""
 _IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
-"""Obstacles that a schedule ignores while the machine is on, because its claim takes over the running machine."""
+"""Obstacles that a schedule ignores while the machine is on, because the machine is handed over to its claim."""
 
 
 class SlotBackend:

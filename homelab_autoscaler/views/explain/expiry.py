@@ -10,7 +10,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND
-from homelab_autoscaler.demand.idle import NEEDED_BY_PODS, may_take_over
+from homelab_autoscaler.demand.idle import NEEDED_BY_PODS, stays_on_for_pods
 from homelab_autoscaler.lifecycle.guards.base import NOT_REQUESTED, GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.lists import all_blockers
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
@@ -34,7 +34,7 @@ class _StateAtExpiry(OperatorState):
 
     def successor_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
         schedules = SlotSchedules(ScheduleStateCache())
-        is_needed = _needed_by(snapshot.owning_claim) and may_take_over(snapshot, schedules, self._settings)
+        is_needed = _needed_by(snapshot.owning_claim) and stays_on_for_pods(snapshot, schedules, self._settings)
         return schedules.due_request(snapshot) or (ClaimRequest(WAKE_ON_DEMAND) if is_needed else None)
 
 

@@ -243,7 +243,7 @@ def test_stale_response_to_uncached_check_still_ends_with_machine_off(machine_ha
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-108", "FAULT-16")
-def test_renewed_lock_is_not_taken_over_based_on_stale_cache(machine_harness):
+def test_renewed_lock_is_not_acquired_based_on_stale_cache(machine_harness):
     """The cached lock has expired, but the resourceVersion precondition detects the renewal."""
     proxy = machine_harness.start_proxied_manager()
     machine_harness.pool.until("off is observed", lambda: machine_harness.slot.status.phase == "off")

@@ -424,7 +424,7 @@ def test_dry_run_reports_no_wake_after_a_claim_that_expires_before_its_boot(clus
 
 
 @pytest.mark.requirement("MAINT-10")
-def test_dry_run_reports_no_power_on_for_a_user_who_takes_over_a_booting_machine(cluster):
+def test_dry_run_reports_no_power_on_for_a_user_who_claims_a_booting_machine(cluster):
     wake = start_wake(cluster, "booting", boot_seconds=60)
     cluster.run(10)
     cluster.kill_operator()

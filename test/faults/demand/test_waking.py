@@ -214,7 +214,7 @@ def test_claim_is_cancelled_if_pod_disappears_before_the_startup(cluster):
     assert (requested(cluster), cluster.commands("b")) == (["a"], [])
 
 
-def test_draining_machine_is_taken_over_without_power_cycle(cluster):
+def test_draining_machine_is_handed_over_without_power_cycle(cluster):
     add_pool(cluster, "ab")
     claim = cluster.claim_and_wait_until_ready("b")
     cluster.create_pod("blocker", "node-b")

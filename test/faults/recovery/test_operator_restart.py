@@ -1,4 +1,4 @@
-"""A new operator process takes over from one that was killed, as in an upgrade or a rollback. Uses virtual time."""
+"""A new operator process replaces one that was killed, as in an upgrade or a rollback. Uses virtual time."""
 
 import pytest
 from virtual.queries import is_off_and_idle

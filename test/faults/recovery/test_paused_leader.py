@@ -1,4 +1,4 @@
-"""The leader is paused with SIGSTOP during a startup and resumed after another process takes over."""
+"""The leader is paused with SIGSTOP during a startup and resumed after another process becomes the leader."""
 
 from __future__ import annotations
 

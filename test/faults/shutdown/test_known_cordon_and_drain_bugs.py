@@ -31,7 +31,7 @@ def lock_annotations(cluster):
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-170", "STATE-109", "FAULT-36", "FIELD-87")
 @pytest.mark.parametrize("locked_operation", ["scale-up", "scale-down"])
-def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, locked_operation):
+def test_orphaned_lock_is_acquired_only_after_it_expires(cluster, locked_operation):
     cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, locked_operation, 300)
@@ -47,7 +47,7 @@ def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, locked_opera
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-170", "STATE-107", "FAULT-36")
-def test_lock_of_previous_leader_is_taken_over_immediately(cluster):
+def test_lock_of_previous_leader_is_acquired_immediately(cluster):
     cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-down", 300, "manager-0/0", lease=cluster.operator.leadership.lease_uid)

@@ -65,7 +65,7 @@ def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
 @pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-107")
 @pytest.mark.parametrize("operation", ["scale-up", "scale-down"])
-def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, operation):
+def test_new_leader_acquires_and_renews_lock_of_running_operation(cluster, operation):
     """The new leader renews the lock, which would otherwise expire before the 800-second Job ends."""
     cluster.apply_group(maxNodeProvisionTime="30m")
     pod = {"image": "power", "timeoutSeconds": 900}

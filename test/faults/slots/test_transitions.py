@@ -82,7 +82,7 @@ def claim_powers_machine_on(cluster):
     assert is_locked(cluster)
 
 
-def newer_claim_takes_over_startup(cluster):
+def newer_claim_reuses_startup(cluster):
     cluster.add_machine(boot_seconds=10)
     cluster.create_claim()
     cluster.run(3)
@@ -200,7 +200,7 @@ def shutdown_job_is_deleted(cluster):
 
 
 SCENARIOS = {
-    "StartNode shutdown guards_allow can_take_over": newer_claim_takes_over_startup,
+    "StartNode shutdown guards_allow can_reuse_startup": newer_claim_reuses_startup,
     "StartNode shutdown guards_allow": claim_powers_machine_on,
     "JobCompleted startingup gate_passed": usable_node_makes_claim_ready,
     "JobCompleted startingup claim_released": startup_job_ends_after_claim_was_deleted,

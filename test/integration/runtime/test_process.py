@@ -115,7 +115,7 @@ def test_lost_lease_exits_a_hung_process(embedded, client, operator):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("RUNTIME-74")
-def test_paused_leader_starts_no_write_after_another_takes_over(embedded, client, operator):
+def test_paused_leader_starts_no_write_after_another_becomes_leader(embedded, client, operator):
     first = operator("first", lease=5)
     eventually(lambda: patch_count(client, "first") > 2, 30)
     first.send_signal(signal.SIGSTOP)

@@ -117,12 +117,12 @@ def check_write(objects_by_key, before, after):
     if kind == WORKLOAD:
         return WriteCheck(event=WriteEvent("evicted", "", before.name, before.uid))
     if kind == "Node" and after is not None:
-        return WriteCheck(_check_lock_takeover(before.model, after.model))
+        return WriteCheck(_check_lock_acquisition(before.model, after.model))
     return WriteCheck()
 
 
-def _check_lock_takeover(before, after):
-    """Check that an unexpired lock is taken over only from an earlier leader of the same Lease."""
+def _check_lock_acquisition(before, after):
+    """Check that an unexpired lock is acquired only from an earlier leader of the same Lease."""
     old, new = read_lock(before), read_lock(after)
     if old is None or new is None or old.owner == new.owner or old.expires_at(NOW, _DAY, _DAY) <= NOW:
         return ""
@@ -163,10 +163,10 @@ def _find_unsuspend_problem(objects, job):
 def _find_startup_problem(objects, job, active_claims):
     claim = next((claim for claim in active_claims if claim.uid == owner_uid(job)), None)
     if claim is None or not claim.wants_machine:
-        is_taken_over = any(other.wants_machine for other in active_claims)
+        is_handed_over = any(other.wants_machine for other in active_claims)
         return (
             "although its claim does not want the machine",
-            Tolerance.HARMLESS if is_taken_over else Tolerance.IF_JOB_DELETED,
+            Tolerance.HARMLESS if is_handed_over else Tolerance.IF_JOB_DELETED,
         )
     if opt_in.has_power_cut(objects):
         return "during a power cut", Tolerance.IF_JOB_DELETED

@@ -251,7 +251,7 @@ def _ended(state, entry, reason=Reason.DELETED_BY_HAND):
     deleting = {**body, "metadata": {**metadata, "annotations": annotations, "deletionTimestamp": timestamp_ago()}}
     after = state.put(store("NodeClaim", deleting) if metadata.get("finalizers") else entry.key)
     if reason is not Reason.DELETED_BY_HAND:
-        return with_dismissal(after)  # The schedule takes over the machine or skips the window.
+        return with_dismissal(after)  # The schedule claims the machine or skips the window.
     known = any(_has_observed(machine, entry) for machine in state.all(KIND))
     return with_dismissal(after, Dismissed.SURELY if known else Dismissed.PERHAPS)
 

@@ -98,7 +98,7 @@ class Installation:
         self._cluster.until("a manager with the Deployment's image is ready and is the leader", self.leader)
 
     def kill_manager(self) -> None:
-        """Kill the leader and wait until another manager has taken over."""
+        """Kill the leader and wait until another manager is the leader."""
         pod = self._cluster.until("a manager is the leader", self.leader)
         before = self._lease_holder()
         if self._env.kill_command:

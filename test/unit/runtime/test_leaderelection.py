@@ -179,7 +179,7 @@ def test_new_leader_records_when_the_lease_became_vacant(clock, candidate):
 
 
 @pytest.mark.requirement("RUNTIME-71")
-def test_standby_takes_over_when_the_lease_expires(server, clock, candidate):
+def test_standby_becomes_leader_when_the_lease_expires(server, clock, candidate):
     a = candidate("a")
     a.elector.acquire(a.stop)
     b = candidate("b").compete()
@@ -193,7 +193,7 @@ def test_standby_takes_over_when_the_lease_expires(server, clock, candidate):
 
 
 @pytest.mark.requirement("RUNTIME-72")
-def test_standby_takes_over_at_its_next_attempt_after_a_release(server, clock, candidate):
+def test_standby_becomes_leader_at_its_next_attempt_after_a_release(server, clock, candidate):
     a = candidate("a").compete()
     eventually(a.leadership.is_leader)
     b = candidate("b").compete()

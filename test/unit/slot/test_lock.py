@@ -1,4 +1,4 @@
-"""The slot's operation lock: annotation format, takeover, renewal and expiry of malformed locks."""
+"""The slot's operation lock: annotation format, acquisition, renewal and expiry of malformed locks."""
 
 from datetime import timedelta
 
@@ -135,7 +135,7 @@ def seconds_until_free(make, annotations, lease=None):
         "of a later leader",
         "of another installation, or of a recreated Lease",
         "in the format that names no Lease",
-        "taken over by a version that knows of no Lease",
+        "acquired by a version that knows of no Lease",
         "bound to no owner",
         "without a number",
         "with an invalid number",
@@ -144,11 +144,11 @@ def seconds_until_free(make, annotations, lease=None):
         "as the first version wrote it",
     ],
 )
-def test_only_lock_of_earlier_leader_of_same_lease_is_taken_over_at_once(make, owner, lease, ours):
+def test_only_lock_of_earlier_leader_of_same_lease_is_acquired_at_once(make, owner, lease, ours):
     assert seconds_until_free(make, lock_annotations(make, owner=owner, lease=lease)) == (0 if ours else 300)
 
 
-def test_lock_is_not_taken_over_without_leader_election(make):
+def test_lock_is_not_acquired_without_leader_election(make):
     no_lease = Lease(lease_uid="", transitions=7)
     assert seconds_until_free(make, lock_annotations(make, owner="you/0", lease="/you/0"), no_lease) == 300
     assert seconds_until_free(make, lock_annotations(make, owner="you/0"), no_lease) == 300
@@ -320,7 +320,7 @@ class TestLockFormat:
         locks.acquire(slots.slot(), LockKind.SCALE_DOWN)
         assert names.ANNOTATION_LOCK_LEASE not in slots.annotations
 
-    def test_next_leader_of_same_lease_takes_over_at_once(self, make):
+    def test_next_leader_of_same_lease_acquires_lock_at_once(self, make):
         slots, locks, clock = set_up_locks(make, {})
         locks.acquire(slots.slot(), LockKind.SCALE_DOWN)
         next_leader = SlotLocks(slots, clock, Lease(transitions=6, identity="you"), WINDOW, DAY)

@@ -139,7 +139,7 @@ def cancel(pool: PoolClient, machine: str) -> None:
 
 
 def supersede(pool: PoolClient, machine: str) -> None:
-    """A manual claim takes over the slot while the first claim waits at the readiness gate."""
+    """A manual claim supersedes the first claim, which waits at the readiness gate."""
     first = _first_claim(pool, machine)
     wait_for_readiness_gate(pool, machine)
     pool.until("the first claim is a second old", lambda: pool.is_older_than_a_second(first))

@@ -46,7 +46,7 @@ def maintenance_extended_by_cordon(pool: VirtualPool, machine: str) -> None:
 
 
 def maintenance_hands_over(pool: VirtualPool, machine: str) -> None:
-    """A schedule takes the machine over during its wake, and is then deleted."""
+    """A schedule claims the machine during its wake, and is then deleted."""
     _make_overdue(pool, machine)
     pool.until("the claim has an expiry", lambda: any(claim.spec.expires_at for claim in pool.claims()))
     schedule = ScheduleClient(pool)

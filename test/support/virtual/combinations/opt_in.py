@@ -39,7 +39,7 @@ class OptInHomelab(Homelab):
     def group(self) -> Group:
         return self.cluster.get(Group, "pool")
 
-    def take_over(self, machine: Machine) -> str:
+    def claim_woken_machine(self, machine: Machine) -> str:
         claim = self.active_claim(machine)
         if claim is None or not can_hand_over_to_user(claim):
             return ""
@@ -173,7 +173,7 @@ OPT_IN_FEATURES: Final[dict[str, tuple[Callable[[OptInHomelab, Machine], str], .
     "wake on demand": (
         OptInHomelab.set_wake_on_demand,
         OptInHomelab.remove_wake_on_demand,
-        OptInHomelab.take_over,
+        OptInHomelab.claim_woken_machine,
         OptInHomelab.create_unschedulable_pod,
         *(OptInHomelab.create_pod, OptInHomelab.create_pinned_pod) * 2,
         *(OptInHomelab.create_finishing_pod, OptInHomelab.create_replica_set) * 2,
@@ -191,7 +191,7 @@ OPT_IN_FEATURES: Final[dict[str, tuple[Callable[[OptInHomelab, Machine], str], .
     "maintenance wake": (
         OptInHomelab.set_maintenance,
         OptInHomelab.remove_maintenance,
-        *(OptInHomelab.take_over, OptInHomelab.cordon_for_upgrade, Homelab.uncordon) * 3,
+        *(OptInHomelab.claim_woken_machine, OptInHomelab.cordon_for_upgrade, Homelab.uncordon) * 3,
     ),
 }
 """Like `FEATURES`. The first action of each feature enables it."""

@@ -30,7 +30,7 @@ def test_drain_patch_cordons_taints_and_records_cordon_owner(make):
 
 
 @pytest.mark.requirement("CLAIM-209")
-def test_drain_patch_does_not_take_over_existing_cordon(make):
+def test_drain_patch_does_not_adopt_existing_cordon(make):
     patch = drain_patch(make.node(cordoned=True), make.now)
     assert "metadata" not in patch
     assert "unschedulable" not in patch["spec"]
@@ -197,7 +197,7 @@ def test_rejected_drain_falls_back_to_the_cordon_and_then_to_the_taint(make):
         (True, "reclaim", [EVICTING], False, None),
     ],
 )
-def test_reclaim_cordons_and_taints_without_taking_over_a_foreign_cordon(
+def test_reclaim_cordons_and_taints_without_adopting_a_foreign_cordon(
     make, cordoned, cordoned_by, taints, annotated, spec
 ):
     node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: cordoned_by} if cordoned_by else {})

@@ -1,4 +1,4 @@
-"""A newer claim takes over the boot of the claim it supersedes, without a second power-on.
+"""A newer claim reuses the startup of the claim it supersedes, without a second power-on.
 
 When a slot has several active claims, the newest one *supersedes* the others, which fail with the reason Superseded.
 """
@@ -31,7 +31,7 @@ def all_jobs_finished(cluster):
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99", "FIELD-59")
 @pytest.mark.parametrize(("job_seconds", "newer_claim_after"), [(0.5, 0), (5, 50), (40, 20), (90, 0), (90, 50)])
-def test_newer_claim_takes_over_boot_in_progress(cluster, job_seconds, newer_claim_after):
+def test_newer_claim_reuses_startup_in_progress(cluster, job_seconds, newer_claim_after):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=job_seconds)
     old = claim_until_power_on(cluster)
@@ -69,7 +69,7 @@ def test_newer_claim_reports_waiting_while_previous_job_runs(cluster):
     assert waiting.reason == "EarlierStartupRunning"
     assert cluster.condition(cluster.slot(), SlotCondition.WAITING).reason == "EarlierStartupRunning"
     assert cluster.refetch(old).status.job_name in waiting.message
-    cluster.until("taken over", lambda: cluster.phase(new) == "booting")
+    cluster.until("the startup is reused", lambda: cluster.phase(new) == "booting")
     assert not cluster.condition(cluster.refetch(new), "Waiting")
     assert old.name in cluster.refetch(new).status.message
 
@@ -157,15 +157,15 @@ def test_newer_claim_boots_again_after_cancelled_boot(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99")
-def test_takeover_that_times_out_fails_newer_claim_and_powers_off(cluster):
+def test_reused_startup_that_times_out_fails_newer_claim_and_powers_off(cluster):
     cluster.add_machine(never_boots=True)
     claim_until_power_on(cluster)
     cluster.run(200)
     new = cluster.create_manual_claim("newer")
-    taken_over_at = cluster.seconds
+    reused_at = cluster.seconds
     cluster.until("claim failed", lambda: cluster.phase(new) == "failed")
     assert cluster.reason(new) == "ReadinessGateTimeout"
-    assert cluster.seconds - taken_over_at >= 390, "the full timeout counts from the takeover"
+    assert cluster.seconds - reused_at >= 390, "the full timeout counts from the reuse"
     cluster.until("no longer committed", lambda: not [claim for claim in cluster.claims() if claim.committed])
     assert cluster.commands() == ["on", "off"]
     cluster.make_bootable("m")
@@ -190,8 +190,8 @@ class WriteCrasher:
             raise OperatorKilled
 
 
-def run_takeover(at):
-    """Run a takeover with a crash at write `at` (0 for no crash). Return the number of writes."""
+def run_reuse(at):
+    """Reuse a startup with a crash at write `at` (0 for no crash). Return the number of writes."""
     with VirtualCluster() as cluster:
         cluster.add_machine()
         cluster.start()
@@ -227,18 +227,18 @@ def advance_and_restart(cluster, crasher, seconds=0.5):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99")
-def test_crash_at_any_write_during_takeover_causes_no_second_power_on():
-    """The startup Job is still running. The fault campaign covers a takeover after the Job has finished."""
-    writes = run_takeover(0)
+def test_crash_at_any_write_during_reuse_causes_no_second_power_on():
+    """The startup Job is still running. The fault campaign covers reuse after the Job has finished."""
+    writes = run_reuse(0)
     assert writes >= 15
     for at in range(1, writes + 1):
         try:
-            run_takeover(at)
+            run_reuse(at)
         except AssertionError as error:
             raise AssertionError(f"after write {at}: {error}") from error
 
 
-def test_takeover_ignores_boot_spacing_and_restarts_registration_timeout(cluster):
+def test_reused_startup_ignores_boot_spacing_and_restarts_registration_timeout(cluster):
     cluster.settings = Settings(job_timeout=20, registration_wait=9)
     cluster.restart()
     cluster.apply_group(bootSpacing="10m")
@@ -252,7 +252,7 @@ def test_takeover_ignores_boot_spacing_and_restarts_registration_timeout(cluster
     assert after.job_name == before.job_name
     assert after.power_requested_at == before.started_at
     assert cluster.condition(cluster.refetch(new), "MachineCommitted").message.endswith(
-        f"(taken over from the superseded claim {old.name})"
+        f"(reused from the superseded claim {old.name})"
     )
     cluster.until("failed", lambda: cluster.phase(new) == "failed", within=40)
     assert (cluster.refetch(new).status.finished_at - after.started_at).total_seconds() == 20 + 9, (

@@ -11,8 +11,7 @@ In case of doubt, the new claim sends its own power command. That happens in the
 - The machine may have been powered off since the earlier command: its heartbeat stopped, a shutdown began, or a claim
   ended without being superseded.
 
-In the names below, a *predecessor* is the superseded claim, and to *inherit* a startup means to take it over. All
-functions here are pure.
+In the names below, a *predecessor* is the superseded claim. All functions here are pure.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class InheritedStartup:
+class ReusableStartup:
     """A successful startup Job of a superseded claim.
 
     Attributes:
@@ -54,18 +53,18 @@ class InheritedStartup:
 
 def running_predecessor_job(snapshot: SlotSnapshot) -> Job | None:
     """Return a superseded claim's running startup Job, if the owning claim has not launched its own."""
-    if not _can_inherit(snapshot):
+    if not _can_reuse(snapshot):
         return None
     jobs = (job for claim in _predecessors(snapshot) for job in _startup_jobs(snapshot, claim))
     return next((job for job in jobs if not job.finished and not job.suspended and not job.deleting), None)
 
 
-def find_inherited_startup(snapshot: SlotSnapshot, settings: Settings) -> InheritedStartup | None:
-    """Return the startup that the owning claim can take over, or None if there is none."""
-    if not _can_inherit(snapshot):
+def find_reusable_startup(snapshot: SlotSnapshot, settings: Settings) -> ReusableStartup | None:
+    """Return the startup that the owning claim can reuse, or None if there is none."""
+    if not _can_reuse(snapshot):
         return None
     if snapshot.power is PowerState.ON:
-        return None  # The machine has finished booting, so no startup is left to take over.
+        return None  # The machine has finished booting, so no startup is left to reuse.
     group = snapshot.group
     registration_timeout = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
     registration_timeout += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
@@ -76,19 +75,19 @@ def find_inherited_startup(snapshot: SlotSnapshot, settings: Settings) -> Inheri
                 continue
             may_still_register = snapshot.now < requested_at + timedelta(seconds=registration_timeout)
             if may_still_register and not _may_have_been_undone(snapshot, requested_at):
-                return InheritedStartup(job, claim, requested_at)
+                return ReusableStartup(job, claim, requested_at)
     return None
 
 
 def has_predecessor_job(snapshot: SlotSnapshot) -> bool:
-    """Return whether a superseded claim had a startup Job that the owning claim might take over.
+    """Return whether a superseded claim had a startup Job that the owning claim might reuse.
 
     This is a cheap first check. If it is true, the caller reads the Job's result from the API server.
     """
-    return _can_inherit(snapshot) and any(claim.status.job_name for claim in _predecessors(snapshot))
+    return _can_reuse(snapshot) and any(claim.status.job_name for claim in _predecessors(snapshot))
 
 
-def _can_inherit(snapshot: SlotSnapshot) -> bool:
+def _can_reuse(snapshot: SlotSnapshot) -> bool:
     """Return whether the owning claim wants the machine and has no startup yet. False for a reclaimed machine."""
     claim = snapshot.owning_claim
     if claim is None or not claim.wants_machine or snapshot.reclaim is not None:
@@ -97,7 +96,7 @@ def _can_inherit(snapshot: SlotSnapshot) -> bool:
 
 
 def _predecessors(snapshot: SlotSnapshot) -> list[NodeClaim]:
-    """Return the claims that were superseded before they became ready. Any other has no startup left to take over."""
+    """Return the claims that were superseded before they became ready. Any other has no startup left to reuse."""
     return [
         claim
         for claim in snapshot.claims
@@ -108,7 +107,7 @@ def _predecessors(snapshot: SlotSnapshot) -> list[NodeClaim]:
 
 
 def _startup_jobs(snapshot: SlotSnapshot, claim: NodeClaim) -> list[Job]:
-    """Return the claim's startup Jobs, including one that it took over."""
+    """Return the claim's startup Jobs, including one that it reused."""
     return [
         job
         for job in snapshot.jobs

@@ -1,4 +1,4 @@
-"""When a claim takes over the boot of the claim that it superseded, instead of sending a second power-on command."""
+"""When a claim reuses the startup of the claim that it superseded, instead of sending a second power-on command."""
 
 import json
 
@@ -7,8 +7,8 @@ from harness.builders import Builders, timestamp_at
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
-from homelab_autoscaler.lifecycle.startup.takeover import (
-    find_inherited_startup,
+from homelab_autoscaler.lifecycle.startup.reuse import (
+    find_reusable_startup,
     has_predecessor_job,
     running_predecessor_job,
 )
@@ -44,7 +44,7 @@ def make_snapshot(*, claims=None, new=None, jobs=None, at=10, **options):
 
 
 SLOW_POOL = make.group(maxNodeProvisionTime="20m")
-# Each case has the arguments of `make_snapshot` and the inherited power-on time, or None if nothing is taken over.
+# Each case has the arguments of `make_snapshot` and the reused power-on time, or None if nothing is reused.
 CASES = {
     "just before the registration timeout": ({"at": 389}, 0),
     "at the registration timeout": ({"at": 390}, None),
@@ -56,7 +56,7 @@ CASES = {
     "Job failed": ({"jobs": [startup_job("Failed")]}, None),
     "Job still runs": ({"jobs": [startup_job(None)]}, None),
     "Job of an unrelated claim": ({"jobs": [startup_job(owner="uid-other", name="other")]}, None),
-    "Job that the old claim took over": ({"jobs": [startup_job(owner="uid-other")]}, 0),
+    "Job that the old claim reused": ({"jobs": [startup_job(owner="uid-other")]}, 0),
     "old claim was ready": ({"claims": [superseded_claim(readyAt=timestamp_at(3))]}, None),
     "old claim timed out": ({"claims": [superseded_claim(reason="DeadlineExceeded", finishedAt=None)]}, None),
     "new claim has its own Job": ({"new": {"phase": "booting", "jobName": "own"}}, None),
@@ -86,8 +86,8 @@ CASES = {
 
 
 @pytest.mark.parametrize(("changes", "powered_on_at"), CASES.values(), ids=CASES)
-def test_a_boot_is_taken_over_only_while_the_machine_is_known_to_be_starting(settings, changes, powered_on_at):
-    boot = find_inherited_startup(make_snapshot(**changes), settings)
+def test_a_boot_is_reused_only_while_the_machine_is_known_to_be_starting(settings, changes, powered_on_at):
+    boot = find_reusable_startup(make_snapshot(**changes), settings)
     expected = None if powered_on_at is None else (JOB, "old", make.at(powered_on_at))
     assert (boot and (boot.job.name, boot.claim.name, boot.requested_at)) == expected
 
@@ -106,7 +106,7 @@ def test_the_new_claim_waits_only_for_a_running_startup_job(job, waits):
     assert running_predecessor_job(make_snapshot(jobs=[job])) == (job if waits else None)
 
 
-def test_a_takeover_is_expected_only_if_the_old_claim_has_a_job_and_the_new_claim_has_none():
+def test_reuse_is_expected_only_if_the_old_claim_has_a_job_and_the_new_claim_has_none():
     assert has_predecessor_job(make_snapshot())
     assert not has_predecessor_job(make_snapshot(claims=[superseded_claim(jobName="")]))
     assert not has_predecessor_job(make_snapshot(new={"phase": "booting", "jobName": "own"}))
