@@ -26,8 +26,7 @@ A minimal operator:
     ControllerBuilder(manager, "label-nodes").for_(CoreNode).complete(LabelNodes(manager))
     run_process(manager)
 
-Clocks, random generators and object sources are injected. The `testing` package has fakes. See
-docs/design/runtime.md.
+Clocks, random generators and object sources are injected, so that tests can replace them. See docs/design/runtime.md.
 """
 
 from homelab_autoscaler.runtime.cache import Cache, Informer, Lister

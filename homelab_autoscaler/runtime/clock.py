@@ -21,7 +21,7 @@ class Latch(Protocol):
 
 
 class Clock(Protocol):
-    """A source of time. Tests use `testing.FakeClock`."""
+    """A source of time. Tests use a fake clock."""
 
     def now(self) -> datetime:
         """Return the wall-clock time as a timezone-aware datetime in UTC."""

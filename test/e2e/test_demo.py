@@ -11,6 +11,7 @@ import urllib.request
 from pathlib import Path
 
 import pytest
+from runtime_helpers import eventually
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
@@ -18,7 +19,6 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
-from homelab_autoscaler.runtime.testing import eventually
 from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
 from homelab_simulation.demo.scenarios.reclaim import describe_detection
 

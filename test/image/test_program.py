@@ -63,8 +63,6 @@ import ast, importlib, pathlib, sysconfig
 
 packages = pathlib.Path(sysconfig.get_path("purelib"))
 for path in packages.glob("homelab_*/**/*.py"):
-    if path.parent.name == "testing":
-        continue
     name = ".".join(path.relative_to(packages).with_suffix("").parts)
     module = importlib.import_module(name.removesuffix(".__init__"))
     for function in ast.walk(ast.parse(path.read_text())):

@@ -8,8 +8,8 @@ import pytest
 import yaml
 from devices.process import ServerProcess, tcp_ready
 from monitoring_config import ALERTS, ROOT
+from runtime_helpers import eventually
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.monitoring, pytest.mark.requirement("STORAGE-9")]

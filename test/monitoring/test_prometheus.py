@@ -18,10 +18,10 @@ import yaml
 from devices.process import ServerProcess, tcp_ready
 from monitoring_config import ALERTS, OPTIONAL_METRICS, ROOT, RULE_FILE, panel_queries, variable_selectors
 from prometheus_client.parser import text_string_to_metric_families
+from runtime_helpers import eventually
 
 from homelab_api.v2alpha1 import Node, SlotPhase
 from homelab_autoscaler.cli.connection import connected
-from homelab_autoscaler.runtime.testing import eventually
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.scenarios.base import LEASE_NAME, OPERATOR_NAMESPACE
 from kube_sandbox.net import free_port

@@ -9,9 +9,9 @@ import threading
 from devices.mosquitto import Mosquitto
 from doc_snippets import code_blocks
 from paho.mqtt.subscribeoptions import SubscribeOptions
+from runtime_helpers import eventually
 
 from homelab_autoscaler.power.transport.mqtt_client import close_client, new_client
-from homelab_autoscaler.runtime.testing import eventually
 
 GUIDE = "guides/home-assistant.md"
 PASSWORDS = {"homelab-autoscaler": "s3cret-pw-7", "home-assistant": "ha", "zigbee2mqtt": "z2m"}

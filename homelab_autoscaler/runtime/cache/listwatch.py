@@ -55,7 +55,7 @@ class Watch(Protocol):
 
 
 class ListWatch(Protocol):
-    """Lists and watches the objects of one kind. `testing.FakeSource` implements it without a server."""
+    """Lists and watches the objects of one kind. Tests implement it without a server."""
 
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
         """Return one page of objects, or raise ApiError.

@@ -12,6 +12,7 @@ from dataclasses import replace
 import pytest
 from memory_store import MemoryStore
 from provider_harness import serve
+from runtime_helpers import FakeClock
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -20,7 +21,6 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import NotFoundError
-from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_simulation.autoscaler.loop import Autoscaler
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, Generation
 from homelab_simulation.autoscaler.provider_client import ProviderClient

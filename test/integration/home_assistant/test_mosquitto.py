@@ -10,13 +10,13 @@ from http.client import HTTPConnection
 import pytest
 from doc_snippets import documented_commands
 from home_assistant_bridge import GUIDE, PASSWORDS, Observer, write_credentials
+from runtime_helpers import FakeClock
 
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.home_assistant.bridge import MAX_STORED_TOPICS_LENGTH
 from homelab_autoscaler.home_assistant.broker import ACKNOWLEDGEMENT_TIMEOUT, Broker, BrokerError, Connection
 from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.net import free_port

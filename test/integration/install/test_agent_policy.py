@@ -11,13 +11,13 @@ from importlib.metadata import version
 import pytest
 import yaml
 from installed.cluster import ROOT, kubectl
+from runtime_helpers import eventually
 from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_api import names
 from homelab_autoscaler.install.agent import IMAGE, agent_objects
 from homelab_autoscaler.install.policies.agent import AGENT_ANNOTATIONS, AGENT_POLICY_NAME
 from homelab_autoscaler.install.roles import AGENT, InstallNamespaces
-from homelab_autoscaler.runtime.testing import eventually
 
 OWN_NODE, OTHER_NODE = "agent-desk", "agent-rack"
 SERVICE_ACCOUNT_PATH = f"/api/v1/namespaces/{names.AGENT_NAMESPACE}/serviceaccounts/{AGENT}"

@@ -2,12 +2,12 @@
 
 import pytest
 import yaml
+from runtime_helpers import eventually
 from typer.testing import CliRunner
 
 from homelab_api.crd import definitions
 from homelab_autoscaler.cli.commands.manifests import app
 from homelab_autoscaler.install.migrate import OLD_VERSION
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.testing.backends import control_plane_from_env as running_control_plane
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

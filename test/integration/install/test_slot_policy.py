@@ -4,6 +4,7 @@ import json
 
 import pytest
 from installed.cluster import MANAGER_USER
+from runtime_helpers import eventually
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
@@ -11,7 +12,6 @@ from homelab_autoscaler.doctor.cluster import check_admission_policy
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch, SystemClock
-from homelab_autoscaler.runtime.testing import eventually
 
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.requirement("NODEMETA-10")]
 

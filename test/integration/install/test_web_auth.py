@@ -14,6 +14,7 @@ from aiohttp import web
 from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
 from installed.web import PROXY_SECRET, CookieClient
+from runtime_helpers import eventually
 
 from homelab_api.core import Secret
 from homelab_autoscaler.cli.errors import UsageError
@@ -24,7 +25,6 @@ from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
 from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, load_config
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.runtime.errors import ForbiddenError, TransportError
-from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.web.auth import csrf_field, current_user
 from homelab_autoscaler.web.auth.base import UnsafeAddressError

@@ -12,6 +12,7 @@ import pytest
 import yaml
 from harness.builders import Builders
 from installed.cluster import kubectl
+from runtime_helpers import eventually
 from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_api import names
@@ -28,7 +29,6 @@ from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
 from homelab_autoscaler.power.request import ENV_REQUEST, SECRETS_PATH, PowerAction
-from homelab_autoscaler.runtime.testing import eventually
 
 MANAGER_NAMESPACE, POOLS = "wake-system", "wake-pools"
 IMAGE = "registry.lab/manager:1"

@@ -1,10 +1,10 @@
 """Fixtures for tests of Kubernetes behaviour, which pass on both the embedded and a real API server."""
 
 import pytest
+from runtime_helpers import eventually
 from sandbox_helpers.raw_http import RawHttpClient
 from sandbox_helpers.widgets import crd_body, widget, widget_crd
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apimachinery.status import ApiStatusError
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

@@ -1,8 +1,8 @@
 """Tests of ValidatingAdmissionPolicy."""
 
 import pytest
+from runtime_helpers import eventually
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apimachinery.status import ApiStatusError
 
 GROUP = "/apis/admissionregistration.k8s.io/v1"

@@ -4,8 +4,8 @@ import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from runtime_helpers import eventually
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apimachinery.status import ApiStatusError
 
 FINALIZER = "example.dev/hold"

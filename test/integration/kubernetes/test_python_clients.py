@@ -9,8 +9,7 @@ import pytest
 from kubernetes import client, config, watch
 from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
-
-from homelab_autoscaler.runtime.testing import eventually
+from runtime_helpers import eventually
 
 
 @pytest.fixture

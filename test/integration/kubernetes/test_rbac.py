@@ -3,8 +3,8 @@
 import uuid
 
 import pytest
+from runtime_helpers import eventually
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apimachinery.status import ApiStatusError
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"

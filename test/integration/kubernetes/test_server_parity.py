@@ -10,10 +10,10 @@ from http.client import RemoteDisconnected
 import pytest
 from hypothesis import given, reject, settings
 from hypothesis import strategies as st
+from runtime_helpers import eventually
 from sandbox_helpers.fuzzing import VALID_OBJECTS, corrupted
 from sandbox_helpers.raw_http import RawHttpClient
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.testing.backends import embedded_control_plane
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

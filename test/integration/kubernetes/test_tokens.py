@@ -3,8 +3,7 @@
 import json
 
 import pytest
-
-from homelab_autoscaler.runtime.testing import eventually
+from runtime_helpers import eventually
 
 SELF_SUBJECT_REVIEWS = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
 

@@ -6,8 +6,8 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+from runtime_helpers import eventually
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apimachinery.status import ApiStatusError
 from kube_sandbox.apiserver.transport.certificates import self_signed
 

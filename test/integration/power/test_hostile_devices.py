@@ -20,6 +20,7 @@ from devices.scripted import ScriptedServer, ipmi_bmc, serving
 from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
+from runtime_helpers import eventually
 
 from homelab_autoscaler.power.driver import ConnectError, CredentialsError, ExitCode, PowerError, UnconfirmedError
 from homelab_autoscaler.power.drivers import driver_class, talos
@@ -34,7 +35,6 @@ from homelab_autoscaler.power.request import (
 )
 from homelab_autoscaler.power.transport import tls
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
-from homelab_autoscaler.runtime.testing import eventually
 
 MIB = 2**20
 LOGIN = {"username": "admin", "password": PASSWORD, "token": PASSWORD, "tokenId": "id"}

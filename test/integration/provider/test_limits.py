@@ -10,6 +10,7 @@ import pytest
 from http_helpers import HTTP2_PREFACE, http2_frame
 from memory_store import Fault
 from provider_harness import NAMESPACE, serve
+from runtime_helpers import eventually
 
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
@@ -19,7 +20,6 @@ from homelab_autoscaler.provider.gateway import MAX_CLIENTS, MAX_UNACKNOWLEDGED_
 from homelab_autoscaler.provider.limits import MAX_DELETE_REQUEST_BYTES, MAX_REQUEST_BYTES, WORKERS
 from homelab_autoscaler.provider.service import MAX_DELETED_NODES, SERVICE_NAME
 from homelab_autoscaler.runtime.stop import StopSignal
-from homelab_autoscaler.runtime.testing import eventually
 
 pytestmark = pytest.mark.timeout(60)
 

@@ -13,6 +13,7 @@ from grpc.experimental.session_cache import ssl_session_cache_lru
 from grpc_health.v1 import health_pb2
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from provider_harness import NAMESPACE, serve
+from runtime_helpers import FakeClock, eventually
 
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
@@ -21,7 +22,6 @@ from homelab_autoscaler.power.transport.tls import unary_call
 from homelab_autoscaler.provider.server import ProviderError, ProviderOptions
 from homelab_autoscaler.provider.service import SERVICE_NAME
 from homelab_autoscaler.runtime.certs import KeyPair, create_ca, issue_client_certificate, issue_server_certificate
-from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 LOCAL = "127.0.0.1:0"
 

@@ -5,9 +5,9 @@ import threading
 import uuid
 
 import pytest
+from runtime_helpers import MutationDetector
 
 from homelab_autoscaler.runtime import Client, Manager, ManagerOptions, StopSignal, SystemClock, load_config
-from homelab_autoscaler.runtime.testing import MutationDetector
 from kube_sandbox.testing import running_api_server
 
 

@@ -4,6 +4,7 @@ import base64
 import threading
 
 import pytest
+from runtime_helpers import eventually
 
 from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.core.admission import ValidatingWebhookConfiguration
@@ -29,7 +30,6 @@ from homelab_autoscaler.runtime.cache import Cache, ReflectorOptions
 from homelab_autoscaler.runtime.client import Transport
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.recorder import CoreEvent
-from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import (
     FieldCause,
     ManagedCertificates,

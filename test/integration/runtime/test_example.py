@@ -6,10 +6,10 @@ import sys
 from pathlib import Path
 
 import pytest
+from runtime_helpers import eventually
 
 from homelab_autoscaler.runtime import ManagerOptions, MergePatch, NotFoundError
 from homelab_autoscaler.runtime.recorder import CoreEvent
-from homelab_autoscaler.runtime.testing import eventually
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "mirror"
 

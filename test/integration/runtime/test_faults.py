@@ -4,6 +4,7 @@ import threading
 
 import pytest
 import structlog
+from runtime_helpers import eventually
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import ObjectMeta
@@ -24,7 +25,6 @@ from homelab_autoscaler.runtime import (
 )
 from homelab_autoscaler.runtime.cache import Cache, ReflectorOptions
 from homelab_autoscaler.runtime.client import RetryPolicy, Transport
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.testing import running_api_server
 

@@ -5,11 +5,11 @@ import subprocess
 import sys
 
 import pytest
+from runtime_helpers import eventually
 
 from homelab_api.core import CoreNode, Lease
 from homelab_api.meta import ObjectMeta
 from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock, load_config
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apiserver import Fault
 
 # An operator that keeps patching its Node while it is the leader. In "hang" mode, its worker blocks forever.

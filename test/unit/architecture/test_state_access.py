@@ -168,7 +168,6 @@ def find():
         str(path): ast.parse(path.read_text("utf-8"))
         for package in DECISION_PACKAGES
         for path in files(f"homelab_autoscaler.{package}").rglob("*.py")
-        if path.parent.name != "testing"
     }
 
     def run(scan):

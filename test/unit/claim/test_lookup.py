@@ -2,11 +2,11 @@
 
 import pytest
 from memory_store import MemoryStore
+from runtime_helpers import FakeClock
 
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.runtime.errors import BadRequestError, ForbiddenError
-from homelab_autoscaler.runtime.testing.clock import FakeClock
 
 
 class CountingReader:

@@ -7,8 +7,8 @@ from http.client import HTTPConnection
 
 import pytest
 from harness.cluster import CRDS
+from runtime_helpers import eventually
 
-from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.net import free_port
 
 # Runs the installed command, then prints the modules that it has loaded.

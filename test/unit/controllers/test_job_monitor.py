@@ -3,11 +3,11 @@
 from datetime import timedelta
 
 import pytest
+from runtime_helpers import FakeClock
 
 from homelab_autoscaler.controllers.job_monitor import MIN_RETRY_DELAY, JobMonitorReconciler
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, SlotLock
 from homelab_autoscaler.runtime import ConflictError, Request
-from homelab_autoscaler.runtime.testing.clock import FakeClock
 
 SLOT, OTHER = Request("pool", "rack-1"), Request("pool", "rack-2")
 POLL = 30.0

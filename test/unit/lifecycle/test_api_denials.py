@@ -1,6 +1,7 @@
 from datetime import timedelta
 
 import pytest
+from runtime_helpers import FakeClock
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.v2alpha1 import Node
@@ -8,7 +9,6 @@ from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, ApiDenials, Den
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.client.request import RequestInfo
 from homelab_autoscaler.runtime.errors import ForbiddenError
-from homelab_autoscaler.runtime.testing import FakeClock
 
 SLOT_KEY = DenialKey("lab", "m")
 PATCH, LIST = RequestInfo("patch", CoreNode, "", "n"), RequestInfo("list", Pod, "")

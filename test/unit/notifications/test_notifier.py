@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from doc_snippets import DOCS, code_blocks
 from http_helpers import notification_receiver, run_in_thread
+from runtime_helpers import FakeClock
 from structlog.testing import CapturingLogger
 
 from homelab_api.fivespot.v1beta1 import MachineReason, ScheduledMachine
@@ -17,7 +18,6 @@ from homelab_autoscaler.notifications.notifier import RETRY_DELAYS, Notifier
 from homelab_autoscaler.notifications.receiver import DeliveryError, NotificationReceiver
 from homelab_autoscaler.runtime import EventRecorder
 from homelab_autoscaler.runtime.certs.pki import create_ca, issue_server_certificate
-from homelab_autoscaler.runtime.testing import FakeClock
 
 
 class InstantClock(FakeClock):

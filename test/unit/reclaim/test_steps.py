@@ -1,11 +1,11 @@
 """Tests for the time limit of a reclaim's steps."""
 
 import pytest
+from runtime_helpers import FakeClock
 
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import deadline
 from homelab_autoscaler.runtime.errors import TransportError
-from homelab_autoscaler.runtime.testing import FakeClock
 
 
 @pytest.mark.requirement("RECLAIM-58")

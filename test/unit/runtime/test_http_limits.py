@@ -13,6 +13,7 @@ import pytest
 from aiohttp import web
 from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread, text_route
 from prometheus_client import CollectorRegistry, Gauge
+from runtime_helpers import eventually
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import SystemClock
@@ -20,7 +21,6 @@ from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.http.endpoints import monitoring_server
 from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEAD_BYTES, MAX_HEADERS, HttpServer
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import WebhookServer, allow
 from homelab_autoscaler.runtime.webhook.server import BODY_LIMIT, SMALL_BODY_BYTES, TOKEN_LIMIT
 from homelab_autoscaler.web.server import WebServer

@@ -8,6 +8,7 @@ from datetime import timedelta
 
 import pytest
 import structlog
+from runtime_helpers import FakeClock, eventually
 
 from homelab_api.core import Lease
 from homelab_api.meta import format_micro_time
@@ -15,7 +16,6 @@ from homelab_autoscaler.runtime import LeaderElectionOptions, LeadershipLost, St
 from homelab_autoscaler.runtime.client.patch import merge
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError
 from homelab_autoscaler.runtime.leaderelection import LeaderElector, Leadership, always_leading
-from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
 class LeaseServer:

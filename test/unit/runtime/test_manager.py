@@ -5,6 +5,7 @@ import urllib.error
 import urllib.request
 
 import pytest
+from runtime_helpers import FakeClock, FakeSource, eventually
 
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.runtime import (
@@ -17,7 +18,6 @@ from homelab_autoscaler.runtime import (
 )
 from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.manager import GroupStopped, StopTimeoutError
-from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 
 class RecordingRunnable:

@@ -4,13 +4,13 @@ import threading
 
 import pytest
 import structlog
+from runtime_helpers import FakeClock, eventually
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import ObjectMeta
 from homelab_autoscaler.runtime import EventRecorder, StopSignal, TransportError
 from homelab_autoscaler.runtime.errors import ForbiddenError, NotFoundError
 from homelab_autoscaler.runtime.recorder import COMBINED_PREFIX, CoreSink
-from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
 class FakeEventClient:

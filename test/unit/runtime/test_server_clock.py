@@ -4,9 +4,9 @@ from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
 
 import pytest
+from runtime_helpers import FakeClock
 
 from homelab_autoscaler.runtime.server_clock import TOLERANCE, ServerClock
-from homelab_autoscaler.runtime.testing import FakeClock
 
 NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
 

@@ -3,9 +3,9 @@
 import threading
 
 import pytest
+from runtime_helpers import FakeClock
 
 from homelab_autoscaler.runtime import StopSignal, SystemClock
-from homelab_autoscaler.runtime.testing import FakeClock
 
 
 def test_setting_a_signal_sets_its_children_but_not_its_parent():

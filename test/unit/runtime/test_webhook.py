@@ -13,6 +13,7 @@ import pytest
 import structlog
 from cryptography import x509
 from http_helpers import fetch_response
+from runtime_helpers import FakeClock, eventually
 from structlog.testing import LogCapture
 
 from homelab_api.core import CoreNode
@@ -23,7 +24,6 @@ from homelab_autoscaler.runtime.client.patch import JsonPatch, merge
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.testing import FakeClock, eventually
 from homelab_autoscaler.runtime.webhook import (
     CertificateError,
     Decision,

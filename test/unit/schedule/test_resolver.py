@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import orjson
 import pytest
 from harness.schedule_provider import PLURAL, REFERENCE
+from runtime_helpers import FakeClock, FakeSource, eventually
 
 from homelab_api.fivespot.v1beta1 import SCHEDULE_PROVIDER_GROUP, ScheduledMachine
 from homelab_api.meta import ResourceInfo
@@ -15,7 +16,6 @@ from homelab_autoscaler.runtime import Cache, ForbiddenError, Request, StopSigna
 from homelab_autoscaler.runtime.cache import ReflectorOptions
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
 from homelab_autoscaler.runtime.client.transport import Reply
-from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.resolver import ScheduleProvider, ScheduleProviderResolver, read_answer
 

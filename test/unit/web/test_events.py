@@ -1,9 +1,10 @@
 """The recent events that the web UI receives from the event recorder."""
 
+from runtime_helpers import FakeClock
+
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import EventRecorder
-from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_autoscaler.web.events import RecentEvents
 
 

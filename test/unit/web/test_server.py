@@ -9,9 +9,9 @@ from http.client import IncompleteRead
 import pytest
 from aiohttp import web
 from http_helpers import TIMEOUT_SECONDS, fetch_response, open_response, run_in_thread, text_route
+from runtime_helpers import eventually
 
 from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS
-from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.web.auth.base import UnsafeAddressError
 from homelab_autoscaler.web.server import SECURITY_HEADERS, WebServer
 from homelab_autoscaler.web.streams import MAX_QUEUED_EVENTS, RELOAD, EventQueue, EventStreams, encode_event

@@ -4,13 +4,13 @@ from pathlib import Path
 
 import pytest
 import yaml
+from runtime_helpers import FakeClock
 from upstream import five_spot
 
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
-from homelab_autoscaler.runtime.testing import FakeClock
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, NotReadyError
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.webhook.handlers import (

@@ -1,13 +1,13 @@
 """Step-wise pod eviction, and how pods that block a drain are reported."""
 
 import pytest
+from runtime_helpers import FakeClock
 
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor, needs_ejection
 from homelab_autoscaler.runtime import NotFoundError, TooManyRequestsError
 from homelab_autoscaler.runtime.errors import ForbiddenError, InternalServerError
-from homelab_autoscaler.runtime.testing import FakeClock
 
 
 class PodList:

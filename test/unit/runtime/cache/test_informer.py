@@ -5,6 +5,7 @@ import threading
 
 import pytest
 import structlog
+from runtime_helpers import FakeClock, FakeSource, MutationDetector, MutationError, eventually
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.runtime import Cache, StopSignal
@@ -16,7 +17,6 @@ from homelab_autoscaler.runtime.cache import (
 )
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.runtime.errors import GoneError
-from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, MutationDetector, MutationError, eventually
 
 
 class Harness:

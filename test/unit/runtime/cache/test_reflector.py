@@ -9,6 +9,7 @@ import threading
 
 import pytest
 import structlog
+from runtime_helpers import FakeClock, FakeSource, eventually
 from structlog.testing import CapturingLogger
 
 from homelab_api.core import CoreNode
@@ -26,7 +27,6 @@ from homelab_autoscaler.runtime.errors import (
     TooManyRequestsError,
     TransportError,
 )
-from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 NORMAL_WATCH_SECONDS = 1
 """The reflector resumes a watch that lasted this long at once. After a shorter watch, it pauses first."""

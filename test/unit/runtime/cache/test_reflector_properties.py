@@ -8,6 +8,7 @@ import structlog
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+from runtime_helpers import FakeClock, FakeSource, eventually
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
@@ -20,7 +21,6 @@ from homelab_autoscaler.runtime.errors import (
     TooManyRequestsError,
     TransportError,
 )
-from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 NAMES = st.sampled_from(["n1", "n2", "n3", "n4"])
 ERRORS = st.sampled_from(

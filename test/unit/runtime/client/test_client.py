@@ -7,6 +7,7 @@ import threading
 import weakref
 
 import pytest
+from runtime_helpers import FakeClock, eventually
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.meta import ObjectMeta
@@ -36,7 +37,6 @@ from homelab_autoscaler.runtime.client import RetryPolicy, Transport
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.errors import StallError, from_status
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
 class RecordingClock(FakeClock):

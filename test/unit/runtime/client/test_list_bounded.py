@@ -4,11 +4,11 @@ from urllib.parse import parse_qs, urlsplit
 
 import orjson
 import pytest
+from runtime_helpers import FakeClock
 
 from homelab_api.core import Pod
 from homelab_autoscaler.runtime import Client, ClientConfig, IncompleteListError
 from homelab_autoscaler.runtime.client.transport import Reply
-from homelab_autoscaler.runtime.testing import FakeClock
 
 
 class PodServer:

@@ -8,12 +8,12 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 import urllib3
+from runtime_helpers import eventually
 
 from homelab_autoscaler.runtime import ClientConfig, SystemClock
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from homelab_autoscaler.runtime.client import Reply, Transport
 from homelab_autoscaler.runtime.errors import StallError
-from homelab_autoscaler.runtime.testing import eventually
 
 
 class Listener:

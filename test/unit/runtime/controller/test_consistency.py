@@ -3,6 +3,7 @@
 import threading
 
 import pytest
+from runtime_helpers import FakeClock, FakeSource, eventually
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.runtime import Cache, Request, Result, StopSignal
@@ -12,7 +13,6 @@ from homelab_autoscaler.runtime.controller import ConsistencyGate, ControllerRun
 from homelab_autoscaler.runtime.controller.controller import ControllerSpec
 from homelab_autoscaler.runtime.errors import GoneError
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 OWNER = Request("", "n1")
 OTHER = Request("", "n2")

@@ -4,6 +4,7 @@ import threading
 
 import pytest
 import structlog
+from runtime_helpers import FakeClock, FakeSource, eventually
 
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.runtime import Cache, Request, Result, StopSignal, TerminalError
@@ -13,7 +14,6 @@ from homelab_autoscaler.runtime.controller.handler import enqueue_mapped, enqueu
 from homelab_autoscaler.runtime.controller.reconcile import LOW_PRIORITY
 from homelab_autoscaler.runtime.errors import ConflictError, DeadlineExceededError, TransportError
 from homelab_autoscaler.runtime.metrics import Metrics
-from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 REQUEST = Request("", "n1")
 

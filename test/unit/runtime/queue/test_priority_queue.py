@@ -5,6 +5,7 @@ import weakref
 
 import pytest
 from prometheus_client import CollectorRegistry
+from runtime_helpers import FakeClock, eventually
 
 from homelab_autoscaler.runtime.queue import (
     ExponentialLimiter,
@@ -13,7 +14,6 @@ from homelab_autoscaler.runtime.queue import (
     QueueShutDown,
     WorkqueueMetrics,
 )
-from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
 
 @pytest.fixture

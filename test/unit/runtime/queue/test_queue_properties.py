@@ -7,6 +7,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+from runtime_helpers import FakeClock
 
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.queue import (
@@ -14,7 +15,6 @@ from homelab_autoscaler.runtime.queue import (
     PriorityQueue,
     QueueShutDown,
 )
-from homelab_autoscaler.runtime.testing import FakeClock
 
 KEYS = st.sampled_from("abcd")
 JOBS = st.lists(st.tuples(st.sampled_from(["add", "after", "limited"]), KEYS), min_size=1, max_size=12)
