@@ -700,24 +700,25 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
-  - expression: '!(''infra.homecluster.dev/maintenance'' in variables.after) || ''infra.homecluster.dev/maintenance''
-      in variables.before && variables.before[''infra.homecluster.dev/maintenance''] == variables.after[''infra.homecluster.dev/maintenance'']'
-    message: only the operator can set or change the annotation infra.homecluster.dev/maintenance. Remove it from
-      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+  - expression: '!(''infra.homecluster.dev/maintenance-record'' in variables.after) || ''infra.homecluster.dev/maintenance-record''
+      in variables.before && variables.before[''infra.homecluster.dev/maintenance-record''] == variables.after[''infra.homecluster.dev/maintenance-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/maintenance-record. Remove
+      it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance
+      guide
     reason: Forbidden
-  - expression: '!(''infra.homecluster.dev/powered-on'' in variables.after) || ''infra.homecluster.dev/powered-on''
-      in variables.before && variables.before[''infra.homecluster.dev/powered-on''] == variables.after[''infra.homecluster.dev/powered-on'']'
-    message: only the operator can set or change the annotation infra.homecluster.dev/powered-on. Remove it from
-      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+  - expression: '!(''infra.homecluster.dev/power-on-record'' in variables.after) || ''infra.homecluster.dev/power-on-record''
+      in variables.before && variables.before[''infra.homecluster.dev/power-on-record''] == variables.after[''infra.homecluster.dev/power-on-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/power-on-record. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
-  - expression: '!(''infra.homecluster.dev/power-debt'' in variables.after) || ''infra.homecluster.dev/power-debt''
-      in variables.before && variables.before[''infra.homecluster.dev/power-debt''] == variables.after[''infra.homecluster.dev/power-debt'']'
-    message: only the operator can set or change the annotation infra.homecluster.dev/power-debt. Remove it from
-      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+  - expression: '!(''infra.homecluster.dev/pending-shutdown'' in variables.after) || ''infra.homecluster.dev/pending-shutdown''
+      in variables.before && variables.before[''infra.homecluster.dev/pending-shutdown''] == variables.after[''infra.homecluster.dev/pending-shutdown'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/pending-shutdown. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
-  - expression: '!(''infra.homecluster.dev/shutdown-ledger'' in variables.after) || ''infra.homecluster.dev/shutdown-ledger''
-      in variables.before && variables.before[''infra.homecluster.dev/shutdown-ledger''] == variables.after[''infra.homecluster.dev/shutdown-ledger'']'
-    message: only the operator can set or change the annotation infra.homecluster.dev/shutdown-ledger. Remove it
+  - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record''
+      in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
   - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim''
@@ -998,7 +999,7 @@ spec:
     reason: Forbidden
   - expression: '!variables.changedAnnotations.exists(key, key in [''infra.homecluster.dev/agent-enabled-by'', ''infra.homecluster.dev/applied-node-annotations'',
       ''infra.homecluster.dev/applied-node-labels'', ''infra.homecluster.dev/cordoned-by'', ''infra.homecluster.dev/metadata-restored'',
-      ''infra.homecluster.dev/scale-down-disabled'', ''5spot.finos.org/applied-taints'', ''5spot.finos.org/scheduled-machine-uid''])'
+      ''infra.homecluster.dev/scale-down-disabled-by-operator'', ''5spot.finos.org/applied-taints'', ''5spot.finos.org/scheduled-machine-uid''])'
     message: a kubelet cannot change the annotations in which Homelab Autoscaler records its own changes
     reason: Forbidden
   - expression: '!(oldObject == null || variables.isInPool) || !(''cluster-autoscaler.kubernetes.io/scale-down-disabled''

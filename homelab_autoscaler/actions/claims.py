@@ -33,9 +33,9 @@ from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.demand.idle import NEEDED_BY_PODS
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -183,7 +183,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     if slot and (failed := _delete_renewable_claim(client, slot)):
         outcome.messages.append(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
         outcome.summary = f"{slot.name} is released. The operator stops trying to boot it"
-    shed = ShedRecord.read(slot) if slot else None
+    shed = ShedClaim.read(slot) if slot else None
     if slot and shed and (shed.call is MANUAL.call or not manual_only) and forget_shed_claim(actor, slot):
         outcome.messages.append(f"the claim of {slot.name} will not be restored after the power cut")
     if isinstance(target, NodeClaim):

@@ -10,7 +10,7 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.lookup import find_pool
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import FreezeAnnotation, find_active_freeze
+from homelab_autoscaler.slot.freeze import Freeze, find_active_freeze
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.times import format_time_span
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 def freeze(actor: Actor, group: Group, until: datetime, reason: str = "") -> Outcome:
     """Freeze the pool until a time at most `MAX_FREEZE_DURATION` away. This replaces an earlier freeze."""
     now = actor.clock.now()
-    annotation = FreezeAnnotation(until=until, since=_freeze_start(group, now), reason=actor.with_name(reason))
+    annotation = Freeze(until=until, since=_freeze_start(group, now), reason=actor.with_name(reason))
     _set_freeze_annotation(actor.client, group, annotation.serialize())
     return Outcome(
         [f'pool "{group.name}" frozen until {actor.format_time(until)}, for {format_time_span(until - now)}']
@@ -32,7 +32,7 @@ def freeze(actor: Actor, group: Group, until: datetime, reason: str = "") -> Out
 
 def unfreeze(actor: Actor, group: Group) -> Outcome:
     """End the pool's freeze now, if a user has frozen it."""
-    current = FreezeAnnotation.read(group)
+    current = Freeze.read(group)
     now = actor.clock.now().replace(microsecond=0)
     if current is None or not current.is_active(now):
         return Outcome([f'pool "{group.name}" is not frozen'])
@@ -73,7 +73,7 @@ def frozen_pool_warning(actor: Actor, slot: Node, expires_at: datetime | None = 
 
 def _freeze_start(group: Group, now: datetime) -> datetime:
     """Return the start time for a new freeze. A pool that is already frozen keeps its start time."""
-    current = FreezeAnnotation.read(group)
+    current = Freeze.read(group)
     if current is not None and current.is_active(now) and current.since:
         return current.since
     return now.replace(microsecond=0)

@@ -12,7 +12,7 @@ from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import MANUAL
 from homelab_autoscaler.runtime import AlreadyExistsError, ForbiddenError, MergePatch, NotFoundError
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from homelab_autoscaler.actions.base import Actor
@@ -23,7 +23,7 @@ _LONG_AGO: Final = datetime(2000, 1, 1, tzinfo=UTC)
 
 def forget_shed_claim(actor: Actor, slot: Node) -> bool:
     """Discard the slot's shed claim. Return whether there was one."""
-    if (record := ShedRecord.read(slot)) is None:
+    if (record := ShedClaim.read(slot)) is None:
         return False
     patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SHED_CLAIM: None}}})
     try:
@@ -40,7 +40,7 @@ def is_discard_request(claim: NodeClaim) -> bool:
     return claim.spec.expires_at == _LONG_AGO
 
 
-def _ask_operator_to_forget(actor: Actor, slot: Node, record: ShedRecord) -> None:
+def _ask_operator_to_forget(actor: Actor, slot: Node, record: ShedClaim) -> None:
     """Make the operator remove the record, for a user who may write claims but not slots."""
     client = actor.client
     for claim in list_claims_for_slots(client, slot.namespace, {slot.name}):

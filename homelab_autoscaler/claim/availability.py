@@ -13,8 +13,8 @@ from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusabl
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.power_test import is_under_test
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -127,7 +127,7 @@ def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     # Until the pool is shed, a running machine can still be handed over.
     if (cut := find_power_cut(inputs.group)) and (cut.forbids_claims or observed_power(inputs.node) is PowerState.OFF):
         yield Obstacle(ObstacleKind.POWER_CUT, cut.message)
-    elif ShedRecord.read(inputs.slot) is not None:
+    elif ShedClaim.read(inputs.slot) is not None:
         yield Obstacle(ObstacleKind.POWER_CUT, "its claim from before a power cut is being restored")
 
 

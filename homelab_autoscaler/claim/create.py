@@ -166,7 +166,7 @@ class ClaimFactory:
             spec = spec.model_copy(update={"ttl_seconds_after_finished": request.ttl_seconds_after_finished})
         annotations = {**(request.annotations or {}), names.ANNOTATION_REQUEST_ID: secrets.token_hex(8)}
         if request.handover_from is not None:
-            annotations[names.ANNOTATION_HANDOVER] = request.handover_from
+            annotations[names.ANNOTATION_HANDOVER_FROM] = request.handover_from
         return NodeClaim(
             metadata=ObjectMeta(
                 name=_name_for(slot, request),

@@ -39,7 +39,7 @@ from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
-from homelab_autoscaler.slot.power_cycle_annotation import MAX_POWER_CYCLE_TEST_DURATION, PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, PowerTest
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class PowerCycleRunner:
         # - The machine is off (`original_claim` is None): create a claim and measure the boot. Then release the claim
         #   and wait until the machine is off.
         original_claim = restorable_claim(slot_state)
-        annotation = PowerCycleTestAnnotation(
+        annotation = PowerTest(
             until=self._deadline,
             previous_claim_source=original_claim.spec.request.call if original_claim else None,
             started_by=socket.gethostname(),
@@ -150,7 +150,7 @@ class PowerCycleRunner:
             return active_freeze.message
         return next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")
 
-    def _annotate_slot(self, annotation: PowerCycleTestAnnotation | None) -> None:
+    def _annotate_slot(self, annotation: PowerTest | None) -> None:
         value = annotation.serialize() if annotation else None
         patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: value}}})
         self._slot = self._client.patch(Node, self._slot.name, self._slot.namespace, patch)

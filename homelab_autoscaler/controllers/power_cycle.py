@@ -22,7 +22,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
-from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation, is_under_test
+from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
 
 if TYPE_CHECKING:
     from homelab_autoscaler.claim.sources import ClaimSource
@@ -49,7 +49,7 @@ class PowerCycleTestReconciler:
         # The snapshot comes from the cache, so its annotation may be out of date. Read the slot from the API server.
         read_at = self._deps.clock.monotonic()  # Tells `ClaimFactory.create` how old this copy of the slot is.
         slot = self._deps.client.get(Node, request.name, request.namespace)
-        test = PowerCycleTestAnnotation.read(slot)
+        test = PowerTest.read(slot)
         if test is not None and not snapshot.is_reclaimed and not slot.deleting:
             if test.is_active(snapshot.now):
                 return Result(requeue_after=(test.until - snapshot.now).total_seconds())

@@ -48,7 +48,7 @@ class WakeOutcome(IntEnum):
     SUCCEEDED = 4
 
 
-class WakeBackoff(NamedTuple):
+class TemplateBackoff(NamedTuple):
     """The number of wasted boots in a row, and the time before which the machine is not woken again."""
 
     failures: int
@@ -78,7 +78,7 @@ def settled_at(claim: NodeClaim, settings: Settings) -> datetime | None:
 
 
 @dataclass(frozen=True, slots=True)
-class WakeRecord:
+class WakeBackoff:
     """The content of a slot's `ANNOTATION_WAKE_BACKOFF`.
 
     Attributes:
@@ -90,7 +90,7 @@ class WakeRecord:
 
     claim_uid: str = ""
     outcomes: Mapping[str, WakeOutcome] = field(default_factory=dict)
-    backoffs: Mapping[str, WakeBackoff] = field(default_factory=dict)
+    backoffs: Mapping[str, TemplateBackoff] = field(default_factory=dict)
 
     @classmethod
     def read(cls, slot: Node) -> Self:
@@ -99,7 +99,7 @@ class WakeRecord:
             body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_WAKE_BACKOFF])
             outcomes = {key: WakeOutcome[name] for key, name in body["outcomes"].items() if _KEY.fullmatch(key)}
             backoffs = {
-                key: WakeBackoff(failures, until)
+                key: TemplateBackoff(failures, until)
                 for key, entry in body["backoffs"].items()
                 if _KEY.fullmatch(key)
                 and (failures := annotation_values.read_count(entry["failures"]))
@@ -119,7 +119,7 @@ class WakeRecord:
         outcomes = {key: outcome.name for key, outcome in self.outcomes.items()}
         return json.dumps({"claim": self.claim_uid, "outcomes": outcomes, "backoffs": backoffs}, sort_keys=True)
 
-    def active(self, now: datetime) -> dict[str, WakeBackoff]:
+    def active(self, now: datetime) -> dict[str, TemplateBackoff]:
         """Return the backoffs that delay a boot now."""
         return {key: entry for key, entry in self.backoffs.items() if now < entry.until}
 
@@ -134,9 +134,9 @@ class WakeRecord:
         return Rejection(RejectionCause.BACKOFF, f"is in backoff until {format_time(until)}, because {because}")
 
 
-def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeRecord:
+def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeBackoff:
     """Return the slot's record, updated with the current state of its claims and pods."""
-    record, claims = WakeRecord.read(slot), view.claims_of(slot)
+    record, claims = WakeBackoff.read(slot), view.claims_of(slot)
     if record.outcomes:
         claim = next((claim for claim in claims if claim.uid == record.claim_uid), None)
         if claim is not None:
@@ -145,12 +145,14 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
             record = _close(_adjust_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
     for claim in claims:
         if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
-            opened = WakeRecord(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.UNUSED), record.backoffs)
+            opened = WakeBackoff(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.UNUSED), record.backoffs)
             record = _observe(opened, claim, view, settings, now)
     return record
 
 
-def _observe(record: WakeRecord, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime) -> WakeRecord:
+def _observe(
+    record: WakeBackoff, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime
+) -> WakeBackoff:
     seen: list[tuple[PodSummary, WakeOutcome]] = []
     if _is_idle_release(claim) or (claim.wants_machine and now >= (settled_at(claim, settings) or now)):
         seen += [(pod, WakeOutcome.UNSCHEDULABLE) for pod in view.pods_on("") if pod.state.unschedulable_since]
@@ -179,8 +181,8 @@ def _is_idle_release(claim: NodeClaim) -> bool:
 
 
 def _adjust_outcomes(
-    record: WakeRecord, claim: NodeClaim | None, group: Group | None, settings: Settings, now: datetime
-) -> WakeRecord:
+    record: WakeBackoff, claim: NodeClaim | None, group: Group | None, settings: Settings, now: datetime
+) -> WakeBackoff:
     """Drop or change the outcomes that must not cause a backoff, depending on how the claim ended."""
     if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
         return record
@@ -196,7 +198,7 @@ def _adjust_outcomes(
     return record
 
 
-def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
+def _close(record: WakeBackoff, settings: Settings, now: datetime) -> WakeBackoff:
     """Convert the outcomes to backoffs. They start now, so that the time while the machine was on does not count."""
     longest = timedelta(seconds=settings.wake_backoff_max)
     backoffs = {key: entry for key, entry in record.backoffs.items() if abs(entry.until - now) <= longest}
@@ -204,7 +206,9 @@ def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
     def count_failure(key: str, tolerated: int) -> None:
         failures = backoffs[key].failures + 1 if key in backoffs else 1
         seconds = settings.wake_backoff * 2 ** min(failures - tolerated - 1, 32) if failures > tolerated else 0
-        backoffs[key] = WakeBackoff(failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0))
+        backoffs[key] = TemplateBackoff(
+            failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0)
+        )
 
     useful = {key for key, outcome in record.outcomes.items() if outcome in {WakeOutcome.RAN, WakeOutcome.SUCCEEDED}}
     wasted = sorted(record.outcomes.keys() - useful)
@@ -217,7 +221,7 @@ def _close(record: WakeRecord, settings: Settings, now: datetime) -> WakeRecord:
         backoffs.pop(key, None)
     # A namespace's entry also limits its templates, so the entries of templates are dropped first.
     by_importance = sorted(backoffs.items(), key=lambda item: (item[0].endswith(_ALL_TEMPLATES), item[1].until))
-    return WakeRecord(backoffs=dict(by_importance[-_MAX_BACKOFFS:]))
+    return WakeBackoff(backoffs=dict(by_importance[-_MAX_BACKOFFS:]))
 
 
 def _namespace_key(key: str) -> str:

@@ -31,8 +31,8 @@ from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
-from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
 from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

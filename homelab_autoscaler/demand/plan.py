@@ -26,7 +26,7 @@ from homelab_autoscaler.claim.availability import (
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at, slot_rank
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
-from homelab_autoscaler.demand.backoff import WakeRecord, current_record, list_templates, settled_at, templates_of
+from homelab_autoscaler.demand.backoff import WakeBackoff, current_record, list_templates, settled_at, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
@@ -156,7 +156,7 @@ class WakePlanner:
         self._candidates: dict[str, _Candidate] = {}
 
     @cached_property
-    def records(self) -> dict[str, WakeRecord]:
+    def records(self) -> dict[str, WakeBackoff]:
         """The up-to-date backoff record of each slot, by `key_of`."""
         return {key_of(slot): current_record(slot, self._view, self._settings, self._now) for slot in self._slots}
 
@@ -252,7 +252,7 @@ class WakePlanner:
         return [self._pending_pod(pod) for pod in pods if not self._why_ignored(pod)]
 
     @cached_property
-    def _backed_off(self) -> dict[str, WakeRecord]:
+    def _backed_off(self) -> dict[str, WakeBackoff]:
         """The records that have an active backoff, by machine name."""
         records = {self._name(slot): self.records[key_of(slot)] for slot in self._slots}
         for record in records.values():

@@ -20,7 +20,7 @@ from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
-from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
+from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

@@ -13,9 +13,9 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.machine import group_by_slot
 from homelab_autoscaler.views.pool import PoolReporter
 
@@ -126,7 +126,7 @@ class DeviceReader:
 
 def is_kept_on(slot: Node, claims: Sequence[NodeClaim], now: datetime) -> bool:
     """Return whether a user requests the machine. A claim that the operator will renew or restore counts too."""
-    shed = ShedRecord.read(slot)
+    shed = ShedClaim.read(slot)
     return (
         any(claim.wants_machine and source_of(claim) is MANUAL and not _is_over(claim.spec, now) for claim in claims)
         or find_claim_to_renew(slot, claims) is not None
@@ -134,11 +134,11 @@ def is_kept_on(slot: Node, claims: Sequence[NodeClaim], now: datetime) -> bool:
     )
 
 
-def _is_over(request: NodeClaimSpec | ShedRecord, now: datetime) -> bool:
+def _is_over(request: NodeClaimSpec | ShedClaim, now: datetime) -> bool:
     return request.expires_at is not None and request.expires_at <= now
 
 
-def find_user_freeze(group: Group, now: datetime) -> FreezeAnnotation | None:
+def find_user_freeze(group: Group, now: datetime) -> Freeze | None:
     """Return the active freeze that a user has set, or None. A dry run does not count, because no switch can end it."""
-    freeze = FreezeAnnotation.read(group)
+    freeze = Freeze.read(group)
     return freeze if freeze is not None and freeze.is_active(now) else None

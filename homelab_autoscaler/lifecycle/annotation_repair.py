@@ -26,10 +26,10 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownPhase, ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
+from homelab_autoscaler.slot.shutdown_record import ShutdownPhase, ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -72,13 +72,13 @@ def find_repairs(snapshot: SlotSnapshot, settings: Settings) -> list[AnnotationR
 
 def shutdown_sequence(slot: Node) -> int:
     """Return the sequence number of the slot's latest shutdown, or 0 if it is missing or invalid."""
-    parsed = annotation_values.read_count(slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQ))
+    parsed = annotation_values.read_count(slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQUENCE))
     return parsed if parsed is not None and parsed < MAX_SHUTDOWN_SEQUENCE else 0
 
 
 def _repair_sequence(snapshot: SlotSnapshot) -> AnnotationRepair | None:
     """Repair a sequence number that is invalid, or lower than one in the name of an earlier shutdown Job."""
-    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQ)
+    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQUENCE)
     job_names = [snapshot.shutdown_record.job_name, *(claim.status.shutdown_job_name for claim in snapshot.claims)]
     job_names += [job.name for job in _shutdown_jobs(snapshot)]
     highest_used = _highest_sequence(snapshot.slot, job_names)
@@ -89,10 +89,10 @@ def _repair_sequence(snapshot: SlotSnapshot) -> AnnotationRepair | None:
         return None  # The slot has never been shut down.
     problem = _describe_value(raw)
     message = (
-        f"annotation {names.ANNOTATION_SHUTDOWN_SEQ} {problem}, so it was reset to {highest_used}, the number of the "
-        "last shutdown Job"
+        f"annotation {names.ANNOTATION_SHUTDOWN_SEQUENCE} {problem}, so it was reset to {highest_used}, the number of "
+        "the last shutdown Job"
     )
-    return AnnotationRepair(names.ANNOTATION_SHUTDOWN_SEQ, str(highest_used), message)
+    return AnnotationRepair(names.ANNOTATION_SHUTDOWN_SEQUENCE, str(highest_used), message)
 
 
 def _highest_sequence(slot: Node, job_names: Iterable[str]) -> int:

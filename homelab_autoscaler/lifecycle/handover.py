@@ -21,7 +21,7 @@ from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle.shed_claims import restore_request
-from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
+from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
     from datetime import datetime

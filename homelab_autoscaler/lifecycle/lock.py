@@ -37,7 +37,7 @@ _LOCK_ANNOTATIONS: Final = (
     names.ANNOTATION_LOCK_TIMESTAMP,
     names.ANNOTATION_LOCK_TIMEOUT,
     names.ANNOTATION_LOCK_LEASE,
-    names.ANNOTATION_LOCK_SEEN,
+    names.ANNOTATION_LOCK_FIRST_SEEN,
 )
 _MAX_LOCK_SECONDS: Final = 86400.0
 
@@ -143,13 +143,13 @@ class SlotLocks:
         """
         lock = read_lock(slot)
         if lock is None:
-            stale = names.ANNOTATION_LOCK_SEEN in slot.metadata.annotations
-            return self._annotate(slot, {names.ANNOTATION_LOCK_SEEN: None}) if stale else slot
+            stale = names.ANNOTATION_LOCK_FIRST_SEEN in slot.metadata.annotations
+            return self._annotate(slot, {names.ANNOTATION_LOCK_FIRST_SEEN: None}) if stale else slot
         now = self._clock.now()
         already_recorded = lock.first_seen_at is not None and lock.first_seen_at <= now
         if already_recorded or not lock.needs_first_seen(now) or self.can_take(lock):
             return slot
-        return self._annotate(slot, {names.ANNOTATION_LOCK_SEEN: first_seen_annotation(lock, now)})
+        return self._annotate(slot, {names.ANNOTATION_LOCK_FIRST_SEEN: first_seen_annotation(lock, now)})
 
     def acquire(
         self,

@@ -29,7 +29,7 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ class NodeWait:
 
 
 @dataclass(frozen=True, slots=True)
-class ClaimPause:
+class PausedTimers:
     """The annotation that records the current or latest pause of a claim's timers.
 
     Attributes:
@@ -70,7 +70,7 @@ class ClaimPause:
     node_wait: NodeWait | None = None
 
     @classmethod
-    def read(cls, claim: NodeClaim) -> ClaimPause | None:
+    def read(cls, claim: NodeClaim) -> PausedTimers | None:
         """Return the pause recorded on the claim, or None if it is absent or unreadable."""
         try:
             body = annotation_values.parse_json(claim.metadata.annotations.get(names.ANNOTATION_PAUSED_TIMERS, "{}"))
@@ -87,7 +87,7 @@ class ClaimPause:
         return cls(until, remaining, NodeWait(since, reboot_until) if since else None)
 
     @classmethod
-    def read_active(cls, claim: NodeClaim | None, now: datetime) -> ClaimPause | None:
+    def read_active(cls, claim: NodeClaim | None, now: datetime) -> PausedTimers | None:
         """Return the pause recorded on the claim, unless it has ended."""
         pause = cls.read(claim) if claim is not None else None
         return pause if pause is not None and (pause.until is None or now < pause.until) else None
@@ -115,8 +115,8 @@ def timeout_start(snapshot: SlotSnapshot, since: datetime) -> datetime:
     if snapshot.freeze is not None or cordon_pause_end(snapshot) is not None:
         return max(since, now)
     # The record of a released claim is no longer updated.
-    recorded = ClaimPause.read(claim) if claim is not None and claim.wants_machine else None
-    ends = [pause.until or now for pause in (recorded, FreezeAnnotation.read(snapshot.group)) if pause is not None]
+    recorded = PausedTimers.read(claim) if claim is not None and claim.wants_machine else None
+    ends = [pause.until or now for pause in (recorded, Freeze.read(snapshot.group)) if pause is not None]
     return max([since, *(min(end, now) for end in ends)])
 
 
@@ -153,9 +153,9 @@ def cordon_pause_end(snapshot: SlotSnapshot) -> datetime | None:
     return end if snapshot.now < end else None
 
 
-def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings) -> ClaimPause | None:
+def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings) -> PausedTimers | None:
     """Return the pause to record on the slot's active claim, or None if the claim needs no update."""
-    now, recorded = snapshot.now.replace(microsecond=0), ClaimPause.read(claim)
+    now, recorded = snapshot.now.replace(microsecond=0), PausedTimers.read(claim)
     window = boot_window(claim, snapshot.slot, settings)
     wait = _current_wait(snapshot, claim, window)
     # The end of each cause that applies now. None is an unknown end.
@@ -169,9 +169,9 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     # If no cause applies any more, a pause ends now.
     until = None if None in ends else max([now, *filter(None, ends)]).replace(microsecond=0)
 
-    pause: ClaimPause | None = None
-    missed_freeze = FreezeAnnotation.read(snapshot.group)
-    if (active := ClaimPause.read_active(claim, now)) is not None:
+    pause: PausedTimers | None = None
+    missed_freeze = Freeze.read(snapshot.group)
+    if (active := PausedTimers.read_active(claim, now)) is not None:
         pause = replace(active, until=until)
     elif ends:
         pause = _new_pause(claim, began=snapshot.freeze.since if snapshot.freeze else None, until=until, now=now)
@@ -187,9 +187,11 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     return pause if pause != recorded else None
 
 
-def _new_pause(claim: NodeClaim, *, began: datetime | None, until: datetime | None, now: datetime) -> ClaimPause | None:
+def _new_pause(
+    claim: NodeClaim, *, began: datetime | None, until: datetime | None, now: datetime
+) -> PausedTimers | None:
     """Return a new pause, or None if the claim's timers would not have run during it. `began` is None if unknown."""
-    previous = ClaimPause.read(claim)
+    previous = PausedTimers.read(claim)
     previous_end = previous.until if previous else None
     # The time before the claim's creation and the previous pause must not count.
     paused_at = max(filter(None, (began or now, claim.metadata.creation_timestamp, previous_end)))
@@ -197,10 +199,10 @@ def _new_pause(claim: NodeClaim, *, began: datetime | None, until: datetime | No
         return None
     deadline = claim.spec.deadline_at if claim.is_starting_up else None
     if deadline is None:
-        return ClaimPause(until)
+        return PausedTimers(until)
     if began is None:
-        return ClaimPause(until, max(deadline - paused_at, _MIN_REMAINING))
-    return ClaimPause(until, deadline - paused_at) if paused_at < deadline else None
+        return PausedTimers(until, max(deadline - paused_at, _MIN_REMAINING))
+    return PausedTimers(until, deadline - paused_at) if paused_at < deadline else None
 
 
 def _current_wait(snapshot: SlotSnapshot, claim: NodeClaim, window: timedelta) -> NodeWait | None:
@@ -226,7 +228,7 @@ def _current_wait(snapshot: SlotSnapshot, claim: NodeClaim, window: timedelta) -
 
 def _recorded_wait(claim: NodeClaim) -> NodeWait | None:
     """Return the recorded node wait, unless it began before the claim's creation or its power-on."""
-    recorded = ClaimPause.read(claim)
+    recorded = PausedTimers.read(claim)
     wait = recorded.node_wait if recorded else None
     earliest = claim.status.power_requested_at or claim.metadata.creation_timestamp
     return None if wait is None or (earliest is not None and wait.since < earliest) else wait

@@ -9,7 +9,7 @@ from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SOURCES, source_of
 from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
@@ -17,17 +17,17 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
-def record_for(claim: NodeClaim) -> ShedRecord | None:
+def record_for(claim: NodeClaim) -> ShedClaim | None:
     """Return the record to store before the claim is shed, or None if its source asks again by itself."""
     if not source_of(claim).restored_after_power_cut:
         return None
     spec, outside_window = claim.spec, claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
-    return ShedRecord(claim.uid, spec.request.call, spec.expires_at, spec.requested_by, outside_window)
+    return ShedClaim(claim.uid, spec.request.call, spec.expires_at, spec.requested_by, outside_window)
 
 
-def valid_record(snapshot: SlotSnapshot, operator: OperatorState) -> ShedRecord | None:
+def valid_record(snapshot: SlotSnapshot, operator: OperatorState) -> ShedClaim | None:
     """Return the slot's record, unless its claim would have ended by now or needs no restoring."""
-    record, claim = ShedRecord.read(snapshot.slot), snapshot.owning_claim
+    record, claim = ShedClaim.read(snapshot.slot), snapshot.owning_claim
     if record is None or not SOURCES[record.call].restored_after_power_cut:
         return None
     if record.expires_at is not None and snapshot.now >= record.expires_at:

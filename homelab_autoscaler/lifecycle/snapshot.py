@@ -23,7 +23,6 @@ from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects, is_deleted_automatically
 from homelab_autoscaler.phase import (
     ClaimInput,
@@ -33,6 +32,7 @@ from homelab_autoscaler.phase import (
 )
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from homelab_api.core import Job

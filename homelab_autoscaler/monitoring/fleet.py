@@ -15,14 +15,14 @@ from prometheus_client.registry import Collector
 
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase, UpsState
-from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
 from homelab_autoscaler.views.ups import ups_report
 
@@ -289,7 +289,7 @@ def _ups_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterator
         "slot_shed",
         "1 for each machine whose shed claim is created again after a power cut",
         ("group", "slot"),
-        ((slot_labels, 1) for slot_labels, slot in slots if ShedRecord.read(slot)),
+        ((slot_labels, 1) for slot_labels, slot in slots if ShedClaim.read(slot)),
     )
 
 
@@ -308,7 +308,7 @@ def _wake_metrics(fleet: FleetSnapshot, slots: Sequence[LabeledSlot]) -> Iterato
         (
             (slot_labels, max(backoff.until for backoff in backoffs.values()).timestamp())
             for slot_labels, slot in slots
-            if (backoffs := WakeRecord.read(slot).backoffs)
+            if (backoffs := WakeBackoff.read(slot).backoffs)
         ),
     )
     groups = {(group.namespace, group.name): group for group in fleet.groups}

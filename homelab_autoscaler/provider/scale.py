@@ -295,8 +295,10 @@ class Scaler:
         if claim.active:
             self._factory.release(claim, reason)
             self._reread_claim(claim)
-        elif names.ANNOTATION_ACKNOWLEDGED not in claim.metadata.annotations:
-            body = {"metadata": {"annotations": {names.ANNOTATION_ACKNOWLEDGED: format_time(self._clock.now())}}}
+        elif names.ANNOTATION_FAILURE_ACKNOWLEDGED_AT not in claim.metadata.annotations:
+            body = {
+                "metadata": {"annotations": {names.ANNOTATION_FAILURE_ACKNOWLEDGED_AT: format_time(self._clock.now())}}
+            }
             try:
                 patched = self._client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
             except NotFoundError:

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_RECLAIM_DISABLED,
-    ANNOTATION_RECLAIM_FIELD,
+    ANNOTATION_RECLAIM_DISABLED_FIELD,
     ANNOTATION_RETURN_NOW,
     EnabledField,
     MachineCondition,
@@ -44,9 +44,9 @@ from homelab_autoscaler.runtime import MergePatch, NotFoundError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, EventRecorder
-    from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, ReclaimRequest
+    from homelab_autoscaler.slot.reclaim_request import LastReclaim, ReclaimRequest
 
-RECLAIM_ANNOTATIONS: Final = (ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_FIELD)
+RECLAIM_ANNOTATIONS: Final = (ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_DISABLED_FIELD)
 """The annotations that a reclaim adds to a ScheduledMachine. A return removes them."""
 
 
@@ -75,7 +75,7 @@ class ScheduleDisabler:
         is_disabled_by_user = earlier_field is None and field in machine.spec.disabled_fields
         annotations = {
             ANNOTATION_RECLAIM_DISABLED: request_id,
-            ANNOTATION_RECLAIM_FIELD: "" if is_disabled_by_user else field,
+            ANNOTATION_RECLAIM_DISABLED_FIELD: "" if is_disabled_by_user else field,
             **_return_now_removal(machine),
         }
         metadata = {"resourceVersion": machine.metadata.resource_version, "annotations": annotations}
@@ -112,7 +112,7 @@ def _recorded_field(machine: ScheduledMachine) -> str:
     annotations = machine.metadata.annotations
     if ANNOTATION_RECLAIM_DISABLED not in annotations:
         return ""
-    return annotations.get(ANNOTATION_RECLAIM_FIELD, EnabledField.SCHEDULE)  # Older versions record no field.
+    return annotations.get(ANNOTATION_RECLAIM_DISABLED_FIELD, EnabledField.SCHEDULE)  # Older versions record no field.
 
 
 def field_disabled_by_reclaim(machine: ScheduledMachine) -> EnabledField | None:
@@ -149,7 +149,7 @@ _DELAY_RESET_AFTER: Final = timedelta(hours=1)
 
 
 def slot_reclaim_status(
-    machine: ScheduledMachine, reclaim: NodeReclaim, handled: HandledReclaimRequest, node_name: str, now: datetime
+    machine: ScheduledMachine, reclaim: NodeReclaim, handled: LastReclaim, node_name: str, now: datetime
 ) -> ReclaimStatus:
     """Return `status.reclaim` for a completed slot reclaim. An existing record of the same request is kept.
 

@@ -42,7 +42,7 @@ class FreezeCause(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class FreezeAnnotation:
+class Freeze:
     """The content of a Group's freeze annotation.
 
     Attributes:
@@ -56,7 +56,7 @@ class FreezeAnnotation:
     reason: str = ""
 
     @classmethod
-    def read(cls, group: Group | None) -> FreezeAnnotation | None:
+    def read(cls, group: Group | None) -> Freeze | None:
         """Return the Group's freeze annotation, even if it has expired, or None if there is none."""
         text = group.metadata.annotations.get(names.ANNOTATION_FREEZE) if group is not None else None
         if text is None:
@@ -127,7 +127,7 @@ def find_active_freeze(group: Group | None, now: datetime, *, dry_run: bool = Fa
     if group is not None and group.spec.unsupported_reason:
         message = f"pool {group.name} is frozen: {group.spec.unsupported_reason}. {UNREADABLE_FIX}"
         return ActiveFreeze(FreezeCause.NEWER_SCHEMA, message)
-    annotation = FreezeAnnotation.read(group)
+    annotation = Freeze.read(group)
     if group is None or annotation is None or not annotation.is_active(now):
         return None
     if annotation.until is None:

@@ -136,7 +136,7 @@ def read_lock(slot: Node) -> SlotLock | None:
         timeout=timeout,
         lease_uid=lease_uid if owner and lease_owner == owner else "",
         first_seen_at=_read_first_seen(
-            slot_annotations.get(names.ANNOTATION_LOCK_SEEN, ""), lock_fingerprint(kind, owner, taken_at)
+            slot_annotations.get(names.ANNOTATION_LOCK_FIRST_SEEN, ""), lock_fingerprint(kind, owner, taken_at)
         ),
         unreadable=tuple(_describe_annotation(key, slot_annotations.get(key)) for key in invalid_keys),
     )

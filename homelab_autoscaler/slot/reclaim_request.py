@@ -63,7 +63,7 @@ class ReclaimRequest:
 
 
 @dataclass(frozen=True, slots=True)
-class HandledReclaimRequest:
+class LastReclaim:
     """The last reclaim request that was carried out for a slot.
 
     Attributes:
@@ -97,7 +97,7 @@ def read_reclaim_request(node: CoreNode | None) -> ReclaimRequest | None:
     )
 
 
-def last_handled_request(slot: Node) -> HandledReclaimRequest | None:
+def last_handled_request(slot: Node) -> LastReclaim | None:
     """Return the request recorded on the slot, or None if the annotation is absent or unreadable."""
     text = slot.metadata.annotations.get(names.ANNOTATION_LAST_RECLAIM)
     try:
@@ -107,7 +107,7 @@ def last_handled_request(slot: Node) -> HandledReclaimRequest | None:
     if not isinstance(body, dict):
         return None
     keys = ("nodeUid", "requestedAt", "reclaimUid")
-    return HandledReclaimRequest(*(annotation_values.read_text(body.get(key)) or "" for key in keys))
+    return LastReclaim(*(annotation_values.read_text(body.get(key)) or "" for key in keys))
 
 
 def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:

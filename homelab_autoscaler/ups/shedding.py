@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.shed_record import ShedRecord
+    from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 
 def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> NodeClaim | None:
@@ -47,7 +47,7 @@ def has_lost_ready_machine(snapshot: SlotSnapshot) -> bool:
     return is_ready and not snapshot.is_kubelet_running
 
 
-def desired_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedRecord | None:
+def desired_record(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> ShedClaim | None:
     """Return the record that the slot should have now."""
     claim = claim_to_shed(snapshot, settings, operator)
     return record_for(claim) if claim is not None else valid_record(snapshot, operator)

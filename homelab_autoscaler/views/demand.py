@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
-from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.demand.idle import is_released_when_idle, release_due_at
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.views.models import IdleReport, WakeOnDemandReport
@@ -46,5 +46,5 @@ def reported_trigger(groups: Iterable[Group]) -> Trigger:
 
 def backoff_ends(slot: Node, now: datetime) -> dict[str, datetime]:
     """Return, for each namespace with pods that may not wake the machine now, when its last backoff ends."""
-    backoffs = sorted(WakeRecord.read(slot).active(now).items(), key=lambda item: item[1].until)
+    backoffs = sorted(WakeBackoff.read(slot).active(now).items(), key=lambda item: item[1].until)
     return {key.partition("/")[0]: backoff.until for key, backoff in backoffs}

@@ -25,7 +25,7 @@ from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
@@ -112,7 +112,7 @@ def summarize_slot(
         # A condition such as Exhausted must not hide that the operator keeps trying.
         waiting = (entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED)
         reason = next(waiting, f"requested by a user; {reason}")
-    idle, shed = idle_report(claim, machine.group), claim is None and ShedRecord.read(slot) is not None
+    idle, shed = idle_report(claim, machine.group), claim is None and ShedClaim.read(slot) is not None
     has_read = machine.has_read(NodeClaim, CoreNode)
     maintenance = maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None
     shed_note = "its shed claim is created again when the pool resumes" if shed else ""

@@ -14,7 +14,7 @@ from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
@@ -88,7 +88,7 @@ class ClaimValidator:
     def _discards_shed_claim(self, claim: NodeClaim) -> bool:
         """Return whether this is the expired successor with which `unclaim` discards a shed claim."""
         slot = self._get_slot(claim.namespace, claim.slot_name)
-        record = ShedRecord.read(slot) if slot else None
+        record = ShedClaim.read(slot) if slot else None
         if record is None or claim.predecessor_uid != record.claim_uid or not is_expired(claim, self._now()):
             return False
         return not any(other.active for other in self._claims_of_slot(claim.namespace, claim.slot_name))

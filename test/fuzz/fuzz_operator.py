@@ -26,11 +26,10 @@ from homelab_autoscaler.claim.names import parse_claim_provider_id
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs
 from homelab_autoscaler.lifecycle.jobs.pods import problem_from_status
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity
-from homelab_autoscaler.lifecycle.node.retention import StorageFinding
-from homelab_autoscaler.lifecycle.pause import ClaimPause
+from homelab_autoscaler.lifecycle.node.retention import LocalStorage
+from homelab_autoscaler.lifecycle.pause import PausedTimers
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.lifecycle.power_status.wording import stable_message
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.notifications.notification import NotificationFormat
 from homelab_autoscaler.notifications.receiver import NotificationReceiver
@@ -58,10 +57,11 @@ from homelab_autoscaler.slot.job_identity import identify_job
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.reclaim_request import last_handled_request, read_reclaim_request
 from homelab_autoscaler.slot.remembered_node import RememberedNode
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
@@ -134,11 +134,11 @@ def annotations(data):
     assert_short(request.reason, request.identity if request.has_timestamp else "")
     assert_short(*(repair.message for repair in find_repairs(snapshot, _SETTINGS)))
     assert_short(*(repr(taint) for taint in applied_taints(node)), repr(parse_override(values)))
-    pause, shutdowns = ClaimPause.read(claim), ShutdownRecord.read(slot)
+    pause, shutdowns = PausedTimers.read(claim), ShutdownRecord.read(slot)
     assert_short(repr(pause and pause.deadline), repr(PowerOnRecord.read(slot)))
     assert_short(shutdowns.job_name, shutdowns.claim_uid, shutdowns.job_lost_reason, shutdowns.last_error)
     assert ShutdownRecord.parse(shutdowns.serialize()) is not None
-    readers = (PendingShutdown.read, PowerCycleTestAnnotation.read, ProbeRecord.read, StorageFinding.read)
+    readers = (PendingShutdown.read, PowerTest.read, ProbeRecord.read, LocalStorage.read)
     for read in (*readers, last_handled_request, recorded_identity):
         if (record := read(slot)) is not None:
             assert_short(repr(record))

@@ -14,7 +14,7 @@ from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
 from homelab_api.names import ANNOTATION_WAKE_BACKOFF
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.demand.backoff import WakeBackoff, WakeRecord
+from homelab_autoscaler.demand.backoff import TemplateBackoff, WakeBackoff
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
 
 pytestmark = pytest.mark.monitoring
@@ -266,7 +266,7 @@ def test_each_panel_of_the_optional_features_has_data(promtool, cluster, metrics
     cluster.apply_group(ups=UPS_SPEC, wakeOnDemand={}, maintenance={})
     cluster.add_machine("a", boot_seconds=5)
     cluster.claim_and_wait_until_ready("a", call=Call.WAKE_ON_DEMAND)
-    backoff = WakeRecord(backoffs={"media/*": WakeBackoff(1, cluster.clock.now() + timedelta(hours=1))})
+    backoff = WakeBackoff(backoffs={"media/*": TemplateBackoff(1, cluster.clock.now() + timedelta(hours=1))})
     cluster.annotate(cluster.slot(), {ANNOTATION_WAKE_BACKOFF: backoff.serialize()})
     cluster.add_machine("b", boot_seconds=5)
     cluster.claim_and_wait_until_ready("b", call=Call.MANUAL)

@@ -13,7 +13,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.permissions import HOME_ASSISTANT_ACCOUNT
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(600)]
 
@@ -76,7 +76,7 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
         home.send(shed, "keep-on", "OFF", "will not be restored")
         cluster.start_operator()
         home.until_state(shed, keep_on="OFF")
-        assert (ShedRecord.read(pool.slot(shed)), cluster.commands(shed)) == (None, [])
+        assert (ShedClaim.read(pool.slot(shed)), cluster.commands(shed)) == (None, [])
         assert "list or watch failed" not in bridge.log()
     pool.client.delete(ScheduledMachine, desk, pool.namespace)
 

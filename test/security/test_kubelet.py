@@ -23,9 +23,9 @@ FORBIDDEN = [
     {"annotations": {"etcd.k3s.cattle.io/node-name": "x"}},
     {"annotations": {names.ANNOTATION_SCALE_DOWN_DISABLED: "true"}},
     {"annotations": {names.ANNOTATION_CORDONED_BY: None}},
-    {"annotations": {names.ANNOTATION_RESTORED: "x"}},
-    {"annotations": {names.ANNOTATION_APPLIED_LABELS: "x"}},
-    {"annotations": {names.ANNOTATION_APPLIED_ANNOTATIONS: "x"}},
+    {"annotations": {names.ANNOTATION_METADATA_RESTORED: "x"}},
+    {"annotations": {names.ANNOTATION_APPLIED_NODE_LABELS: "x"}},
+    {"annotations": {names.ANNOTATION_APPLIED_NODE_ANNOTATIONS: "x"}},
     {"annotations": {ANNOTATION_APPLIED_TAINTS: "[]"}},
     {"annotations": {ANNOTATION_MACHINE_UID: "x"}},
 ]

@@ -308,7 +308,7 @@ def test_token_removes_only_recorded_labels_that_are_not_reserved(thief, admin):
     longest = [f"{'a.' * 126}a/{number:063}" for number in range(128)]  # As many as a slot and its Group can list.
     reserved = ["kubernetes.io/hostname", names.LABEL_NAMESPACE, "node-restriction.kubernetes.io/trusted"]
     labels = dict.fromkeys([*longest, *reserved, "unlisted"], "a")
-    record = {names.ANNOTATION_APPLIED_LABELS: ",".join([*longest, *reserved])}
+    record = {names.ANNOTATION_APPLIED_NODE_LABELS: ",".join([*longest, *reserved])}
     admin.create("/api/v1/nodes", {"metadata": {"name": "token-recorded", "labels": labels, "annotations": record}})
     removal = {"metadata": {"labels": dict.fromkeys(longest)}}
     try:

@@ -11,7 +11,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
 from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.runtime import ApiError, MergePatch
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(900)]
 
@@ -86,7 +86,7 @@ def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, p
         assert "is shed" in cluster.command(user, "claim", kept)
         assert_cannot_be_forged(pool, kept, names.ANNOTATION_SHED_CLAIM)
         assert "will not be restored" in cluster.command(user, "unclaim", discarded)
-        pool.until("the record is removed", lambda: ShedRecord.read(pool.slot(discarded)) is None)
+        pool.until("the record is removed", lambda: ShedClaim.read(pool.slot(discarded)) is None)
 
         step(upsd.start_server, "Shedding")
         step(lambda: upsd.set("OL CHRG", 20), "Recovering")

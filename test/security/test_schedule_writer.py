@@ -7,7 +7,7 @@ from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import (
     ANNOTATION_RECLAIM_DISABLED,
-    ANNOTATION_RECLAIM_FIELD,
+    ANNOTATION_RECLAIM_DISABLED_FIELD,
     ANNOTATION_RETURN_NOW,
     GROUP,
     ScheduledMachine,
@@ -99,7 +99,7 @@ def test_returning_a_machine_through_its_schedule_needs_the_reclaim_verb(cluster
         {"spec": {"enabled": True}},
         {"spec": {"enabled": None}},
         {"spec": {"killIfCommands": ["systemd"]}},
-        {"metadata": {"annotations": {ANNOTATION_RECLAIM_FIELD: "spec.enabled"}}},
+        {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED_FIELD: "spec.enabled"}}},
         {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}},
         {"metadata": {"annotations": {ANNOTATION_RETURN_NOW: "true"}}},
     ):

@@ -8,7 +8,7 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.slot.moved_pods import MovedPods
@@ -38,7 +38,7 @@ def test_tenant_wakes_a_machine_once_for_a_pod_that_cannot_use_it(cluster, pool)
     assert cluster.commands(slot) == []
 
     create_pending_pod(tenant.client, "first", tenant.name, affinity=NEVER_SCHEDULED)
-    pool.until("the pod backs off", lambda: WakeRecord.read(pool.slot(slot)).backoffs)
+    pool.until("the pod backs off", lambda: WakeBackoff.read(pool.slot(slot)).backoffs)
     pool.until("the machine is off", lambda: not any(c.active and c.slot_name == slot for c in pool.claims()))
     create_pending_pod(tenant.client, "second", tenant.name, affinity=NEVER_SCHEDULED)
     pool.until("the next pod is rejected", lambda: reasons("second") == ["NoMachineToWake"])

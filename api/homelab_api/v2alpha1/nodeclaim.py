@@ -244,7 +244,7 @@ class NodeClaim(TolerantObject):
     @property
     def predecessor_uid(self) -> str | None:
         """The UID of the active claim that a successor replaces, or "" if there was none. None for other claims."""
-        return self.metadata.annotations.get(names.ANNOTATION_HANDOVER)
+        return self.metadata.annotations.get(names.ANNOTATION_HANDOVER_FROM)
 
     def condition(self, condition_type: str) -> Condition | None:
         """Return the condition of the given type, or None."""

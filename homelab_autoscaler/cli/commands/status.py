@@ -36,7 +36,7 @@ from homelab_autoscaler.cli.output.status_table import (
     powered_on_table,
 )
 from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.slot.freeze import FreezeAnnotation, FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.demand import wake_on_demand_report
 from homelab_autoscaler.views.snapshot import (
@@ -229,7 +229,7 @@ def _describe_counts(group: Group) -> str:
 
 def _freeze_note(group: Group, now: datetime) -> str:
     """Return the suffix of a pool's summary line that reports a freeze or dry run, or ""."""
-    active_freeze, annotation = find_active_freeze(group, now), FreezeAnnotation.read(group)
+    active_freeze, annotation = find_active_freeze(group, now), Freeze.read(group)
     if active_freeze is None:
         return "; dry run" if is_pool_in_dry_run(group) else ""
     if active_freeze.cause is not FreezeCause.FROZEN or annotation is None or annotation.until is None:

@@ -32,11 +32,11 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
-from homelab_autoscaler.lifecycle.pause import ClaimPause, found_machine_running, updated_claim_pause
+from homelab_autoscaler.lifecycle.pause import PausedTimers, found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
         return None
     if claim.deleting:
         # `unclaim` can discard a shed claim through its end reason, so the record has to go before the claim does.
-        is_outdated = ShedRecord.read(snapshot.slot) is not None and record_requests(deps, snapshot).stop
+        is_outdated = ShedClaim.read(snapshot.slot) is not None and record_requests(deps, snapshot).stop
         return deps.after_requeue_delay(snapshot.now) if is_outdated else reconcile_deleting(deps, snapshot, claim)
     if claim.status.attempt == 0:  # Not assigned yet. The first attempt is 1.
         # A successor's number follows from how its predecessor ends. A manual request is recorded before its claim
@@ -128,7 +128,7 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
     _update_no_deadline_condition(deps, snapshot, claim)
-    pause = ClaimPause.read_active(claim, snapshot.now)
+    pause = PausedTimers.read_active(claim, snapshot.now)
     return pause.until if pause is not None else claim.spec.deadline_at
 
 
@@ -136,7 +136,7 @@ def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSn
     """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
     if source_of(claim).never_powers_on:
         return  # It has no startup, and ends when it expires.
-    pause = ClaimPause.read_active(claim, snapshot.now)
+    pause = PausedTimers.read_active(claim, snapshot.now)
     if claim.spec.deadline_at is not None:
         if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
             deps.claim_status.set_conditions(claim, _DEADLINE_SET)
@@ -295,7 +295,7 @@ def _find_exceeded_startup_limit(
             f"`homelab-autoscaler claim {claim.slot_name}` to try again"
         )
         return Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
-    if is_past_deadline(claim, snapshot.now) and ClaimPause.read_active(claim, snapshot.now) is None:
+    if is_past_deadline(claim, snapshot.now) and PausedTimers.read_active(claim, snapshot.now) is None:
         return _describe_missed_deadline(deps, snapshot, claim)
     return None
 

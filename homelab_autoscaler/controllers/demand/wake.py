@@ -20,7 +20,7 @@ from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
 from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.demand import events
-from homelab_autoscaler.demand.backoff import WakeRecord, template_key
+from homelab_autoscaler.demand.backoff import WakeBackoff, template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, min_size_request
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -152,10 +152,10 @@ class WakeReconciler:
             )
         return Result(requeue_after=deps.settings.requeue_delay)
 
-    def _store_records(self, view: ClusterView, records: Mapping[str, WakeRecord]) -> None:
+    def _store_records(self, view: ClusterView, records: Mapping[str, WakeBackoff]) -> None:
         deps = self._deps
         for slot in view.all(Node):
-            record, stored = records.get(key_of(slot)), WakeRecord.read(slot)
+            record, stored = records.get(key_of(slot)), WakeBackoff.read(slot)
             if record is None or record == stored:
                 continue
             patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_WAKE_BACKOFF: record.serialize()}})

@@ -33,7 +33,7 @@ from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, MergePatch, NotFoundError, Result
-from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, is_already_handled, read_reclaim_request
+from homelab_autoscaler.slot.reclaim_request import LastReclaim, is_already_handled, read_reclaim_request
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -185,7 +185,7 @@ class ReclaimReconciler:
         """Write the slot's `last-reclaim` annotation."""
         # Without a request, the NodeReclaim's creation time is used as the request time.
         requested_at = request_key.requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
-        handled = HandledReclaimRequest(request_key.node_uid, requested_at, reclaim.uid).serialize()
+        handled = LastReclaim(request_key.node_uid, requested_at, reclaim.uid).serialize()
         patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
 
     def _run_leave_job(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> LeaveJobResult:

@@ -21,7 +21,7 @@ from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, grace_cordon_patch, has_drain_changes
-from homelab_autoscaler.lifecycle.node.retention import StorageFinding
+from homelab_autoscaler.lifecycle.node.retention import LocalStorage
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import conditions
@@ -112,7 +112,7 @@ def record_local_storage(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     """Report whether the node is kept while the machine is off, and store the evidence before a drain can remove it."""
     finding, condition = deps.node_retention.assess(snapshot)
     value = None if finding is None else finding.serialize()
-    if finding == StorageFinding.read(snapshot.slot):
+    if finding == LocalStorage.read(snapshot.slot):
         return StepResult(conditions=(condition,))
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LOCAL_STORAGE: value}})
     return stop_and_requeue(deps, snapshot)

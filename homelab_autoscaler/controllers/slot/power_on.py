@@ -30,8 +30,8 @@ from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.lifecycle.transition import RequeueError
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import AlreadyExistsError
-from homelab_autoscaler.slot.power_cycle_annotation import is_under_test
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
     from datetime import datetime

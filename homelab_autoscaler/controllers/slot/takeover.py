@@ -22,7 +22,7 @@ from homelab_autoscaler.controllers.slot import operations
 from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import find_error
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.node.retention import StorageFinding, StorageReason
+from homelab_autoscaler.lifecycle.node.retention import LocalStorage, StorageReason
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import MergePatch
@@ -181,10 +181,10 @@ def _mark_storage_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot) 
 
     The CSI drivers of a Node are not visible after a shutdown.
     """
-    if snapshot.node is None or snapshot.unusable_reason is None or StorageFinding.read(snapshot.slot):
+    if snapshot.node is None or snapshot.unusable_reason is None or LocalStorage.read(snapshot.slot):
         return False
     detail = "the node may have local storage, and its CSI drivers are unknown until it is in service again"
-    annotations = {names.ANNOTATION_LOCAL_STORAGE: StorageFinding(StorageReason.UNKNOWN, detail).serialize()}
+    annotations = {names.ANNOTATION_LOCAL_STORAGE: LocalStorage(StorageReason.UNKNOWN, detail).serialize()}
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
     return True
 

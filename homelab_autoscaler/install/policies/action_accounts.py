@@ -57,7 +57,7 @@ def action_account_policy(
         overrides_schedules: Also allow extending and skipping a window, and claiming a machine outside its windows.
         only_manual_claims: Deny changing or deleting the claims of other sources, such as a schedule.
     """
-    claim_annotations = [names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER]
+    claim_annotations = [names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM]
     schedule_annotations = []
     if overrides_schedules:
         claim_annotations.append(fivespot.ANNOTATION_OUTSIDE_WINDOW)

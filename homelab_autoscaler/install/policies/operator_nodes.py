@@ -40,7 +40,7 @@ def nodes_policy(install: InstallNamespaces) -> Policy:
     """Return the policy for Nodes and for the deletion of pods."""
     is_pod = "request.resource.resource == 'pods'"
     is_autoscaler = is_service_account(install.manager, AUTOSCALER)
-    record = f"'{names.ANNOTATION_APPLIED_LABELS}'"
+    record = f"'{names.ANNOTATION_APPLIED_NODE_LABELS}'"
     variables = {
         # The Helm chart sets these two from its values. A Kustomize patch finds them by their position.
         "allowControlPlane": "false",

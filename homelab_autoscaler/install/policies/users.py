@@ -63,7 +63,7 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
     operator_only = [str(source.call) for source in SOURCES.values() if source.manager_only]
     # The commands `claim` and `unclaim` write these annotations.
     may_be_written = (
-        f"oldObject == null && key in {[names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER]} || "
+        f"oldObject == null && key in {[names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM]} || "
         f"key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
         f"variables.after[key] == '{Reason.DELETED_BY_HAND}'"
     )
@@ -159,7 +159,7 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
     reclaims, slot_name = NodeReclaim.resource, f"{_EITHER}.spec.slotRef.name"
     hint = _grant_hint(RECLAIM, reclaims, "owner")
     disabled_by = fivespot.ANNOTATION_RECLAIM_DISABLED
-    protected = [disabled_by, fivespot.ANNOTATION_RECLAIM_FIELD, fivespot.ANNOTATION_RETURN_NOW]
+    protected = [disabled_by, fivespot.ANNOTATION_RECLAIM_DISABLED_FIELD, fivespot.ANNOTATION_RETURN_NOW]
 
     def patterns(obj: str) -> str:
         return f"({obj} != null && has({obj}.spec.killIfCommands) ? {obj}.spec.killIfCommands : [])"

@@ -7,7 +7,7 @@ from dataclasses import replace
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle.guards.base import KEPT_ON, POWER_CUT, Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end, found_machine_running
+from homelab_autoscaler.lifecycle.pause import PausedTimers, cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.status import conditions
 
 
@@ -36,7 +36,7 @@ def already_running(inputs: GuardInput) -> Blocked | None:
     snapshot = inputs.snapshot
     if not found_machine_running(snapshot) and cordon_pause_end(snapshot) is None:
         return None
-    pause = ClaimPause.read_active(snapshot.owning_claim, snapshot.now)
+    pause = PausedTimers.read_active(snapshot.owning_claim, snapshot.now)
     return Blocked.from_condition(conditions.node_not_ready(snapshot.node_name), pause.until if pause else None)
 
 

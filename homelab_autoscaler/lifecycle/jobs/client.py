@@ -16,7 +16,6 @@ from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import label_value
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
     BadRequestError,
@@ -28,6 +27,7 @@ from homelab_autoscaler.runtime import (
 )
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job, is_requested_by, job_slot_name
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

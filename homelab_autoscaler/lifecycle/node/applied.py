@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 
 _Section = Literal["labels", "annotations"]
 _RECORD_ANNOTATIONS: Final[dict[_Section, str]] = {
-    "labels": names.ANNOTATION_APPLIED_LABELS,
-    "annotations": names.ANNOTATION_APPLIED_ANNOTATIONS,
+    "labels": names.ANNOTATION_APPLIED_NODE_LABELS,
+    "annotations": names.ANNOTATION_APPLIED_NODE_ANNOTATIONS,
 }
 
 

@@ -61,7 +61,7 @@ def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
     if not (labels or annotations or taints):
         return {}
     patch: JsonObject = {
-        "metadata": {"labels": labels, "annotations": {**annotations, names.ANNOTATION_RESTORED: node.uid}}
+        "metadata": {"labels": labels, "annotations": {**annotations, names.ANNOTATION_METADATA_RESTORED: node.uid}}
     }
     if taints:
         patch["spec"] = {"taints": [taint.to_json() for taint in (*node.spec.taints, *taints)]}
@@ -235,7 +235,7 @@ def slot_node(snapshot: SlotSnapshot) -> CoreNode | None:
 
 
 def _was_restored(node: CoreNode) -> bool:
-    return node.metadata.annotations.get(names.ANNOTATION_RESTORED) == node.uid
+    return node.metadata.annotations.get(names.ANNOTATION_METADATA_RESTORED) == node.uid
 
 
 def _is_same_machine(record: RememberedNode, node: CoreNode) -> bool:

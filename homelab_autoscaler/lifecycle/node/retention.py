@@ -68,14 +68,14 @@ class StorageReason(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class StorageFinding:
+class LocalStorage:
     """A sign that the Node must not be deleted. `detail` is a clause for messages."""
 
     reason: StorageReason
     detail: str
 
     @classmethod
-    def read(cls, slot: Node) -> StorageFinding | None:
+    def read(cls, slot: Node) -> LocalStorage | None:
         """Return the finding that is stored on the slot, or None. An unreadable annotation keeps the Node."""
         text = slot.metadata.annotations.get(names.ANNOTATION_LOCAL_STORAGE)
         if text is None:
@@ -84,7 +84,7 @@ class StorageFinding:
         return cls.parse(text) or cls(StorageReason.UNKNOWN, detail)
 
     @classmethod
-    def parse(cls, text: str) -> StorageFinding | None:
+    def parse(cls, text: str) -> LocalStorage | None:
         """Parse the annotation value. Return None if it is invalid."""
         try:
             body = annotation_values.parse_json(text)
@@ -118,7 +118,7 @@ class NodeRetention:
             return True
         return _stored_finding(snapshot.slot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
 
-    def assess(self, snapshot: SlotSnapshot) -> tuple[StorageFinding | None, Condition]:
+    def assess(self, snapshot: SlotSnapshot) -> tuple[LocalStorage | None, Condition]:
         """Return the finding to store on the slot, and the slot's `NodeKept` condition.
 
         A running machine is inspected whatever the pool's setting is, because that can change while the machine is off.
@@ -135,7 +135,7 @@ class NodeRetention:
                 stored = None if finding is None or finding.reason is StorageReason.UNKNOWN else finding
         return stored, _condition(snapshot, finding)
 
-    def _inspect(self, slot: Node, node: CoreNode, max_list_age: float) -> StorageFinding | None:
+    def _inspect(self, slot: Node, node: CoreNode, max_list_age: float) -> LocalStorage | None:
         """Return the current finding. The driver comes first, because it is the only sign that a shutdown removes."""
         errors = []
         reason, detail = StorageReason.UNKNOWN, ""
@@ -155,7 +155,7 @@ class NodeRetention:
             errors.append("its CSI drivers are unknown until the machine has booted")
         if not detail and errors:
             detail = f"the node may have local storage, and {errors[0]}"
-        return StorageFinding(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
+        return LocalStorage(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
 
     def _find_local_driver(self, node: CoreNode) -> str | None:
         try:
@@ -188,14 +188,14 @@ class NodeRetention:
         return name
 
 
-def _stored_finding(slot: Node) -> StorageFinding | None:
+def _stored_finding(slot: Node) -> LocalStorage | None:
     """Return the slot's stored finding. `kubectl replace` removes the annotation, but not the `NodeKept` condition."""
     reported = (
-        StorageFinding(StorageReason.DRIVER, sanitize_message(entry.message.removeprefix(_KEPT), _MAX_DETAIL_LENGTH))
+        LocalStorage(StorageReason.DRIVER, sanitize_message(entry.message.removeprefix(_KEPT), _MAX_DETAIL_LENGTH))
         for entry in slot.status.conditions
         if (entry.type, entry.reason) == (SlotCondition.NODE_KEPT, StorageReason.DRIVER)
     )
-    return StorageFinding.read(slot) or next(reported, None)
+    return LocalStorage.read(slot) or next(reported, None)
 
 
 def _is_down_since_before_slot(node: CoreNode, slot: Node) -> bool:
@@ -225,7 +225,7 @@ def _pins(term: NodeSelectorTerm, node: CoreNode) -> bool:
     return bool(requirements) and all(node.metadata.labels.get(entry.key) in entry.values for entry in requirements)
 
 
-def _replaces(current: StorageFinding | None, stored: StorageFinding | None, snapshot: SlotSnapshot) -> bool:
+def _replaces(current: LocalStorage | None, stored: LocalStorage | None, snapshot: SlotSnapshot) -> bool:
     """Return whether the current answer for a Ready Node replaces the stored one.
 
     A driver is also missing after a drain, after Cluster Autoscaler has evicted its pod, and for a while after a boot.
@@ -263,7 +263,7 @@ def _configured_reason(snapshot: SlotSnapshot) -> tuple[str, str] | None:
     return None
 
 
-def _condition(snapshot: SlotSnapshot, finding: StorageFinding | None) -> Condition:
+def _condition(snapshot: SlotSnapshot, finding: LocalStorage | None) -> Condition:
     kept = _configured_reason(snapshot)
     if kept is None and finding is not None and _policy(snapshot) is NodeObjects.AUTO:
         kept = finding.reason, finding.detail

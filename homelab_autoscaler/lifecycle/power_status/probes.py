@@ -106,7 +106,7 @@ class ProbeResult(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ProbeRecord:
-    """The state of a slot's probes, stored in its `probed` annotation. `serialize` shows the JSON keys.
+    """The state of a slot's probes, stored in its `probe-record` annotation. `serialize` shows the JSON keys.
 
     Attributes:
         trigger: The last value of the `probe` annotation for which a probe was started.

@@ -18,8 +18,8 @@ from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 _MAX_MESSAGE_LENGTH: Final = 256
 """The maximum number of characters quoted from a kubelet's message."""

@@ -14,9 +14,9 @@ from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason, UpsState
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_as_unneeded
 from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -36,7 +36,6 @@ from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, n
 from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import claim_drain_timeout, current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
@@ -44,6 +43,7 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -109,7 +109,7 @@ def lock_slot(ctx: TransitionContext) -> None:
         if ctx.claim is None and not any(job.name == record.job_name for job in snapshot.jobs):
             drain_start = None
         sequence = shutdown_sequence(ctx.slot) + 1
-        annotations[names.ANNOTATION_SHUTDOWN_SEQ] = str(sequence)
+        annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = str(sequence)
         record = _started_record(ctx, shutdown_job_name(ctx.slot, sequence))
     if drain_start is None and snapshot.needs_drain:
         drain_start = snapshot.now.replace(microsecond=0)

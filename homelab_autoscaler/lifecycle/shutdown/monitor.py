@@ -17,7 +17,6 @@ from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.power.request import PowerAction
@@ -25,6 +24,7 @@ from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node

@@ -22,10 +22,10 @@ from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.slot.job_identity import is_requested_by
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from homelab_api.core import Job

@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.lock import LockHeldError
-    from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.slot.freeze import ActiveFreeze
+    from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 STILL_REQUESTED: Final = "StillRequested"
 _CLAIM_CONDITION_TYPES: Final = {

@@ -16,8 +16,8 @@ from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity
-from homelab_autoscaler.lifecycle.node.retention import StorageFinding
-from homelab_autoscaler.lifecycle.pause import ClaimPause
+from homelab_autoscaler.lifecycle.node.retention import LocalStorage
+from homelab_autoscaler.lifecycle.pause import PausedTimers
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -37,12 +37,12 @@ _IS_VALID: Final[Mapping[str, Mapping[str, Callable[[Any, str], bool]]]] = {
         names.ANNOTATION_PENDING_SHUTDOWN: lambda slot, _: PendingShutdown.read(slot) != PendingShutdown(),
         names.ANNOTATION_LAST_RECLAIM: lambda slot, _: last_handled_request(slot) is not None,
         names.ANNOTATION_MACHINE_IDENTITY: lambda slot, _: bool(recorded_identity(slot).id_keys),
-        names.ANNOTATION_LOCAL_STORAGE: lambda _, text: StorageFinding.parse(text) is not None,
+        names.ANNOTATION_LOCAL_STORAGE: lambda _, text: LocalStorage.parse(text) is not None,
         names.ANNOTATION_LAST_ADDRESS: lambda _, text: annotation_values.read_address(text) is not None,
         names.ANNOTATION_PROBE_RESULT: lambda slot, _: ProbeRecord.read(slot) != ProbeRecord(),
     },
     "claim": {
-        names.ANNOTATION_PAUSED_TIMERS: lambda claim, _: ClaimPause.read(claim) is not None,
+        names.ANNOTATION_PAUSED_TIMERS: lambda claim, _: PausedTimers.read(claim) is not None,
         names.ANNOTATION_END_REASON: lambda claim, text: end_reason(claim) == text,
     },
     "NodeReclaim": {

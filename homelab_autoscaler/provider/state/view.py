@@ -291,7 +291,7 @@ def is_unacknowledged_boot_failure(claim: NodeClaim) -> bool:
     return (
         claim.phase is ClaimPhase.FAILED
         and claim.status.reason in BOOT_FAILURE_REASONS
-        and names.ANNOTATION_ACKNOWLEDGED not in claim.metadata.annotations
+        and names.ANNOTATION_FAILURE_ACKNOWLEDGED_AT not in claim.metadata.annotations
     )
 
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
 
-from homelab_autoscaler import bounded_json
+from homelab_api import bounded_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping

@@ -31,8 +31,8 @@ from homelab_autoscaler.runtime.errors import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
+    from homelab_api.bounded_json import Envelope
     from homelab_api.core import Pod
-    from homelab_autoscaler.bounded_json import Envelope
     from homelab_autoscaler.runtime.client.config import ClientConfig
     from homelab_autoscaler.runtime.clock import Clock
 

@@ -16,10 +16,10 @@ import orjson
 import structlog
 from pydantic import BaseModel, ValidationError
 
+from homelab_api import bounded_json
+from homelab_api.bounded_json import MAX_DEPTH, VALUE_COST, Envelope, Fields, Projection
 from homelab_api.meta import KubeObject, ObjectMeta
 from homelab_api.partial import from_stored_json
-from homelab_autoscaler import bounded_json
-from homelab_autoscaler.bounded_json import MAX_DEPTH, VALUE_COST, Envelope, Fields, Projection
 from homelab_autoscaler.runtime.errors import TransportError
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import GroupCondition
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.models import Deadline
 from homelab_autoscaler.views.text import sentence
@@ -49,7 +49,7 @@ def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) 
     """Yield further sentences about what happens next."""
     if (idle := idle_report(snapshot.owning_claim, snapshot.group)) and idle.kept_on_by:
         yield sentence(idle.kept_on_by)
-    if record := ShedRecord.read(snapshot.slot):
+    if record := ShedClaim.read(snapshot.slot):
         unless = ", unless it has expired by then" if record.expires_at else ""
         yield f"Its shed claim is created again when the pool resumes{unless}."
     if maintenance is not None and maintenance.due:

@@ -42,7 +42,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
@@ -172,7 +172,7 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
 def _why_unclaimed(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
     if claim is None:
-        return "its claim was shed in a power cut" if ShedRecord.read(snapshot.slot) else "it has no claim"
+        return "its claim was shed in a power cut" if ShedClaim.read(snapshot.slot) else "it has no claim"
     if claim.wants_machine:
         return "it was released before its new claim was created"
     if claim.phase is ClaimPhase.FAILED:
@@ -331,7 +331,7 @@ def _claim_actions(
     slot, claim = snapshot.slot, snapshot.owning_claim
     if claim is not None and claim.wants_machine:
         yield commands.suggest("Release the claim, which drains and powers off the machine", "unclaim", slot.name)
-    elif ShedRecord.read(slot):
+    elif ShedClaim.read(slot):
         yield commands.suggest("Leave the machine off after the power cut", "unclaim", slot.name)
     elif (cut := find_power_cut(snapshot.group)) and cut.forbids_claims:
         yield commands.suggest("Show what the pool is waiting for", "ups", "status")

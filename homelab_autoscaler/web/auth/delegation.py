@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _TOKEN_SECONDS: Final = 600
 """The shortest lifetime that Kubernetes allows."""
 _ANNOTATIONS_WITHOUT_FORCE: Final = frozenset(
-    {names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER, names.ANNOTATION_END_REASON}
+    {names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM, names.ANNOTATION_END_REASON}
 )
 _GRANTED: Final = frozenset(
     (verb, permission.group, permission.resource) for permission in WEB_ACCOUNT_PERMISSIONS for verb in permission.verbs

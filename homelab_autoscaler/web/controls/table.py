@@ -18,7 +18,7 @@ from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.web.controls.bodies import (
     ActionBody,
     ClaimBody,
@@ -167,7 +167,7 @@ def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
         effect += " A pending pod, Cluster Autoscaler or a schedule may claim it again."
         return Offer("Power off (release)", effect, lambda actor: pods_to_evict(actor, slot))
-    if ShedRecord.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
+    if ShedClaim.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
         effect = "A power cut or a failed boot ended the machine's claim, and the operator plans to boot it again."
         return Offer("Keep off (release)", f"{effect} This cancels that boot.")
     return NotOffered("has no claim to release")

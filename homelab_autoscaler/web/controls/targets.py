@@ -16,7 +16,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache, evaluate_schedule
 from homelab_autoscaler.schedule.window import is_window_open
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.machine import MachineObjects, find_machine
 from homelab_autoscaler.web.visibility import not_found
 
@@ -179,7 +179,7 @@ class PoolTarget:
     @property
     def is_frozen(self) -> bool:
         """Whether a user has frozen the pool."""
-        freeze = FreezeAnnotation.read(self.obj)
+        freeze = Freeze.read(self.obj)
         return freeze is not None and freeze.is_active(self.at)
 
     @property

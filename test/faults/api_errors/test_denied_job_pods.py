@@ -10,9 +10,9 @@ from virtual.queries import is_off_and_idle, job_commands
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node, SlotCondition
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults

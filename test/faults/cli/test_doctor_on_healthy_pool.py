@@ -17,7 +17,7 @@ from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 
@@ -108,7 +108,7 @@ def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
 def test_doctor_passes_while_a_claim_waits_for_a_freeze_to_end(cluster):
     cluster.add_machine(boot_seconds=10)
     now = cluster.time.now().replace(microsecond=0)
-    freeze = FreezeAnnotation(now + timedelta(hours=1), now, "maintenance")
+    freeze = Freeze(now + timedelta(hours=1), now, "maintenance")
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze.serialize()})
     cluster.create_claim(call=Call.MANUAL)
     stays_healthy_until(cluster, "pending")

@@ -15,7 +15,7 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.runtime import ForbiddenError
@@ -59,7 +59,7 @@ def wait_until_off(cluster):
 
 
 def backoffs(cluster):
-    return WakeRecord.read(cluster.slot()).active(cluster.time.now())
+    return WakeBackoff.read(cluster.slot()).active(cluster.time.now())
 
 
 @pytest.mark.exhaustive

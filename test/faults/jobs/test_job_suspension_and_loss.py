@@ -9,8 +9,8 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import JsonPatch, MergePatch
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = pytest.mark.faults
 

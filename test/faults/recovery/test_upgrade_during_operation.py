@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
 NEW_ANNOTATIONS = (
     names.ANNOTATION_LOCK_LEASE,
-    names.ANNOTATION_LOCK_SEEN,
+    names.ANNOTATION_LOCK_FIRST_SEEN,
     names.ANNOTATION_PENDING_SHUTDOWN,
     names.ANNOTATION_MACHINE_IDENTITY,
 )

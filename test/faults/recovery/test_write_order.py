@@ -129,7 +129,7 @@ def test_shutdown_cordons_drains_and_counts_attempt_before_unsuspend(claim_lifec
     expected = ["lock scale-down", "cordon", "evict", "job shutdown", "count shutdown", "unsuspend", "unlock"]
     assert claim_lifecycle.steps(*expected, during_shutdown=True) == expected
     locked = claim_lifecycle.write_for("lock scale-down")
-    assert changed(locked, "metadata", "annotations", names.ANNOTATION_SHUTDOWN_SEQ), "one write with the lock"
+    assert changed(locked, "metadata", "annotations", names.ANNOTATION_SHUTDOWN_SEQUENCE), "one write with the lock"
     cordon = claim_lifecycle.write_for("cordon").after
     assert names.TAINT_DRAINING in {taint["key"] for taint in cordon["spec"]["taints"]}, "one write with the cordon"
     assert cordon["metadata"]["annotations"][names.ANNOTATION_CORDONED_BY] == "drain"

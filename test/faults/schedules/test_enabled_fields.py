@@ -10,7 +10,7 @@ from virtual.cluster import VirtualCluster
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_FIELD, EnabledField
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_DISABLED_FIELD, EnabledField
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import reclaim as cli_reclaim
 from homelab_autoscaler.runtime import MergePatch
@@ -65,7 +65,10 @@ class Subject:
 
     def run_return_command(self):
         cli_reclaim.return_machine(["sm/web"])
-        assert not {ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_FIELD} & self.current.metadata.annotations.keys()
+        assert (
+            not {ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RECLAIM_DISABLED_FIELD}
+            & self.current.metadata.annotations.keys()
+        )
 
 
 @pytest.fixture(params=["slot", "cluster-api"])

@@ -451,7 +451,7 @@ class TestJob:
         cluster.until("attempt limit reached", lambda: condition_details(cluster, "NeedsHuman"), within=300)
         assert attempts(cluster, claim) == 2
         assert shutdown_jobs(cluster) == ["m-shutdown-1", "m-shutdown-2"]
-        assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQ] == "2"
+        assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] == "2"
         assert shutdown_succeeded_at(cluster) is None
         reason, message = condition_details(cluster, "NeedsHuman")
         assert reason == "ShutdownAttemptLimitReached"
@@ -495,7 +495,7 @@ class TestJob:
         assert attempts(cluster, claim) == (0 if late_pod else 1)
         assert shutdown_jobs(cluster) == ([] if late_pod else ["m-shutdown-1"])
         assert cluster.commands().count("off") == (0 if late_pod else 1)
-        assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQ] == "1"
+        assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] == "1"
 
     @pytest.mark.exhaustive
     def test_suspended_job_is_recorded_again_when_shutdown_record_was_cleared(self, cluster):

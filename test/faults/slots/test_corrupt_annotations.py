@@ -36,10 +36,10 @@ def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster
     cluster.add_machine()
     for _ in range(2):
         claim = cluster.claim_and_wait_until_ready()
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQ: text})
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQUENCE: text})
         cluster.delete_claim(claim)
         cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQ: text})
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQUENCE: text})
         cluster.run(5)
     shutdowns = [name for name in created_job_names(cluster) if "shutdown" in name]
     assert shutdowns == ["m-shutdown-1", "m-shutdown-2"]

@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 CONTROL_PLANE_LABEL = {"node-role.kubernetes.io/control-plane": ""}
@@ -41,7 +41,7 @@ def patch_node(cluster, patch):
 
 def freeze(cluster, seconds):
     now = cluster.time.now().replace(microsecond=0)
-    value = FreezeAnnotation(now + timedelta(seconds=seconds), now, "").serialize()
+    value = Freeze(now + timedelta(seconds=seconds), now, "").serialize()
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: value})
     cluster.run(1)
 

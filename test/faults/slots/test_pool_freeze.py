@@ -17,7 +17,7 @@ from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 
@@ -30,14 +30,14 @@ def set_freeze_annotation(cluster, value):
 
 def freeze(cluster, seconds, reason="new breaker", since=None):
     now = cluster.time.now().replace(microsecond=0)
-    set_freeze_annotation(cluster, FreezeAnnotation(now + timedelta(seconds=seconds), since or now, reason).serialize())
+    set_freeze_annotation(cluster, Freeze(now + timedelta(seconds=seconds), since or now, reason).serialize())
 
 
 def unfreeze(cluster):
     """End the freeze as `homelab-autoscaler unfreeze` does."""
-    current = FreezeAnnotation.read(cluster.get(Group, "pool"))
+    current = Freeze.read(cluster.get(Group, "pool"))
     set_freeze_annotation(
-        cluster, FreezeAnnotation(cluster.time.now().replace(microsecond=0), current.since, current.reason).serialize()
+        cluster, Freeze(cluster.time.now().replace(microsecond=0), current.since, current.reason).serialize()
     )
 
 
@@ -339,11 +339,9 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
     assert f"may power a machine on or off: {claim.name}-startup" in stderr
     cluster.run(5)
     assert "new breaker" in frozen_condition(cluster).message
-    frozen_since = FreezeAnnotation.read(cluster.get(Group, "pool")).since
+    frozen_since = Freeze.read(cluster.get(Group, "pool")).since
     cli_freeze.freeze(["pool"], until="2h")
-    assert FreezeAnnotation.read(cluster.get(Group, "pool")).since == frozen_since, (
-        "extending a freeze keeps its start time"
-    )
+    assert Freeze.read(cluster.get(Group, "pool")).since == frozen_since, "extending a freeze keeps its start time"
     cluster.run(5)
     capsys.readouterr()
     cli_freeze.unfreeze(["pool"])

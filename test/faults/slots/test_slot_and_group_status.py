@@ -355,7 +355,7 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     cluster.scripts.scripts.clear()
     claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
     assert set(cluster.slot().metadata.annotations) == before | {
-        names.ANNOTATION_SHUTDOWN_SEQ,
+        names.ANNOTATION_SHUTDOWN_SEQUENCE,
         names.ANNOTATION_SHUTDOWN_RECORD,
         names.ANNOTATION_PENDING_SHUTDOWN,
         names.ANNOTATION_POWERED_ON,
@@ -381,7 +381,7 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     kept = cluster.slot().metadata.annotations
     assert json.loads(kept[names.ANNOTATION_SHUTDOWN_RECORD]).keys() <= {"releases", "jobName", "asker", "endedAt"}
     assert set(kept) == before | {
-        names.ANNOTATION_SHUTDOWN_SEQ,
+        names.ANNOTATION_SHUTDOWN_SEQUENCE,
         names.ANNOTATION_SHUTDOWN_RECORD,
         names.ANNOTATION_POWERED_ON,
         names.ANNOTATION_REMEMBERED_NODE,

@@ -17,7 +17,7 @@ from homelab_autoscaler.home_assistant.bridge import MAX_STORED_TOPICS_LENGTH
 from homelab_autoscaler.home_assistant.broker import ACKNOWLEDGEMENT_TIMEOUT, Broker, BrokerError, Connection
 from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.net import free_port
 
@@ -56,7 +56,7 @@ def test_switches_boot_reclaim_freeze_and_release_a_machine(lab, home, start_bri
 
     home.send(POOL, "freeze", "ON", "frozen until")
     home.until_state(POOL, freeze="ON")
-    freeze = FreezeAnnotation.read(client.get(Group, "pool", namespace))
+    freeze = Freeze.read(client.get(Group, "pool", namespace))
     assert (freeze.reason, round((freeze.until - freeze.since) / timedelta(minutes=1))) == ("by Home Assistant", 90)
     home.send(POOL, "freeze", "ON", "nothing to change")
     home.send(machine, "keep-on", "ON", "is frozen")

@@ -20,9 +20,9 @@ RECORDS = {
     for name in (
         "manual-request",
         "remembered-node",
-        "powered-on",
-        "power-debt",
-        "shutdown-ledger",
+        "power-on-record",
+        "pending-shutdown",
+        "shutdown-record",
         "last-reclaim",
         "power-devices",
         "shared-devices",

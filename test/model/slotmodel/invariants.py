@@ -13,9 +13,9 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason, ReclaimCondition, ReclaimSource
 from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
 from homelab_autoscaler.lifecycle.lock import read_lock
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_SLOT_UID
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from slotmodel import opt_in, schedule_invariants, schedules
 from slotmodel import owner as owners
 from slotmodel.fake_api import NODE, SLOT, WORKLOAD

@@ -82,7 +82,7 @@ def intents(state):
     for entry in state.all("NodeClaim"):
         is_wake = entry.model.spec.request.call in {Call.WAKE_ON_DEMAND, Call.MAINTENANCE}
         if is_wake and can_hand_over_to_user(entry.model) and _may_create(state, "b"):
-            successor = claim("b", call=Call.MANUAL, annotations={names.ANNOTATION_HANDOVER: entry.uid})
+            successor = claim("b", call=Call.MANUAL, annotations={names.ANNOTATION_HANDOVER_FROM: entry.uid})
             yield f"a user supersedes claim {entry.name}", _created(state, successor)
 
 

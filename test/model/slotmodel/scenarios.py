@@ -8,7 +8,7 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.maintenance.record import MaintenanceRecord
-from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from slotmodel import objects, owner, workload
 from slotmodel.fake_api import NAMESPACE, SLOT, UPS_READING
 from slotmodel.object_store import OLDEST, REQUEST_TIMES, TICK, UPS_TICKS, store, time_ago, timestamp_ago
@@ -122,7 +122,7 @@ def _false_shutdown():
         },
     )
     return state.put(
-        deleting_claim, job, objects.slot(**_POWERED_ON_BY_OPERATOR, **{names.ANNOTATION_SHUTDOWN_SEQ: "1"})
+        deleting_claim, job, objects.slot(**_POWERED_ON_BY_OPERATOR, **{names.ANNOTATION_SHUTDOWN_SEQUENCE: "1"})
     )
 
 
@@ -230,7 +230,7 @@ def _just_returned():
     """A scheduled machine that was just returned because its schedule was enabled again."""
     state = _owned(_on_schedule())
     before = REQUEST_TIMES[-1]
-    handled = HandledReclaimRequest("node", before, "earlier").serialize()
+    handled = LastReclaim("node", before, "earlier").serialize()
     slot = state.find("Node", SLOT)
     machine = state.find(KIND, "hours")
     reclaim_status = {

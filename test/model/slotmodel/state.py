@@ -172,7 +172,7 @@ _SHUTDOWN_JOB_NAME = re.compile(r"s-shutdown-(\d+)")
 def _renumber_shutdown_jobs(objects):
     """Renumber the shutdown Jobs that are still referenced from 1, keeping their order."""
     slot = next(entry for entry in objects if entry.kind == "Node")
-    sequence = slot.body["metadata"].get("annotations", {}).get(names.ANNOTATION_SHUTDOWN_SEQ, "0")
+    sequence = slot.body["metadata"].get("annotations", {}).get(names.ANNOTATION_SHUTDOWN_SEQUENCE, "0")
     last = int(sequence) if sequence != CORRUPT else 0
     if last <= 1:
         return objects
@@ -279,7 +279,7 @@ _LEADER = re.compile(r"\bm(\d+)/\1\b")
 def _leaders_in_order(state):
     """Renumber the current leader, the stale leader and the lock holder from 0, keeping their order."""
     slot = next(entry for entry in state.objects if entry.kind == "Node")
-    if names.ANNOTATION_LOCK_SEEN in slot.body["metadata"]["annotations"]:
+    if names.ANNOTATION_LOCK_FIRST_SEEN in slot.body["metadata"]["annotations"]:
         return state  # This annotation stores the lock holder in a form that is not renumbered.
     holders = {int(number) for number in _LEADER.findall(slot.text)}
     referenced = sorted((holders | {state.generation, state.stale_leader}) - {None})
@@ -300,7 +300,7 @@ def _with_job_numbers(entry, new_numbers, last):
     text = _SHUTDOWN_JOB_NAME.sub(lambda found: f"s-shutdown-{new_numbers[int(found[1])]}", entry.text)
     body = json.loads(text)
     if entry.kind == "Node":
-        body["metadata"]["annotations"][names.ANNOTATION_SHUTDOWN_SEQ] = str(new_numbers[last])
+        body["metadata"]["annotations"][names.ANNOTATION_SHUTDOWN_SEQUENCE] = str(new_numbers[last])
     return store(entry.kind, body)
 
 

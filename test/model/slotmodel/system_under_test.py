@@ -27,7 +27,6 @@ from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.node.heartbeat import _LeaseHistory
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity, reported_identity
 from homelab_autoscaler.lifecycle.node.retention import NodeRetention
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
 from homelab_autoscaler.reclaim import auto_return
@@ -37,6 +36,7 @@ from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot import annotation_values, job_identity
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from slotmodel import schedule_clock
 from slotmodel.fake_api import (
     NAMESPACE,

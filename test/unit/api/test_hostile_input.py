@@ -16,20 +16,20 @@ from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.install.pool import slot_manifest
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity
-from homelab_autoscaler.lifecycle.pause import ClaimPause
+from homelab_autoscaler.lifecycle.pause import PausedTimers
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.webhook.admission import UnreadableObjectError, deny, read_review, write_review
 from homelab_autoscaler.schedule.backend.capi.node import applied_taints as recorded_taints
 from homelab_autoscaler.schedule.parser import validate_spec
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.util import time_zones
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
@@ -70,15 +70,15 @@ def test_hostile_annotation_is_treated_as_unreadable(make, text):
             make.slot(),
             (
                 last_handled_request,
-                PowerCycleTestAnnotation.read,
+                PowerTest.read,
                 PendingShutdown.read,
                 ShutdownRecord.read,
                 ProbeRecord.read,
             ),
         ),
         (make.slot(), (recorded_identity,)),
-        (make.group(), (FreezeAnnotation.read,)),
-        (make.claim(), (ClaimPause.read,)),
+        (make.group(), (Freeze.read,)),
+        (make.claim(), (PausedTimers.read,)),
         (CoreNode.from_json({"metadata": {"name": "n"}}), (recorded_taints,)),
     ]
     for obj, functions in readers:

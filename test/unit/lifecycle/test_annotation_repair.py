@@ -7,8 +7,8 @@ import pytest
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, shutdown_sequence
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownPhase, ShutdownRecord
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
+from homelab_autoscaler.slot.shutdown_record import ShutdownPhase, ShutdownRecord
 
 GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "null", "a\x1b[31m"]
 
@@ -37,19 +37,19 @@ def repaired_values(found):
 def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shutdown_job, settings, text):
     annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "{}"}
     if text is not None:
-        annotations[names.ANNOTATION_SHUTDOWN_SEQ] = text
+        annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = text
     found = find_repairs(
         make_snapshot(annotations, jobs=(make_shutdown_job(3), make_shutdown_job(7, end="Complete"))), settings
     )
-    assert repaired_values(found) == {names.ANNOTATION_SHUTDOWN_SEQ: "7"}
+    assert repaired_values(found) == {names.ANNOTATION_SHUTDOWN_SEQUENCE: "7"}
     assert found[0].message.isprintable()
     assert len(found[0].message) < 300
 
 
 @pytest.mark.parametrize("text", GARBAGE)
 def test_invalid_sequence_number_resets_to_zero_without_jobs(make_snapshot, settings, text):
-    snapshot = make_snapshot({names.ANNOTATION_SHUTDOWN_SEQ: text})
-    assert repaired_values(find_repairs(snapshot, settings)) == {names.ANNOTATION_SHUTDOWN_SEQ: "0"}
+    snapshot = make_snapshot({names.ANNOTATION_SHUTDOWN_SEQUENCE: text})
+    assert repaired_values(find_repairs(snapshot, settings)) == {names.ANNOTATION_SHUTDOWN_SEQUENCE: "0"}
     assert shutdown_sequence(snapshot.slot) == 0
 
 
@@ -62,8 +62,8 @@ def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, 
     "annotations",
     [
         {},
-        {names.ANNOTATION_SHUTDOWN_SEQ: "7", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
-        {names.ANNOTATION_SHUTDOWN_SEQ: "12", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "7", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "12", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
         {names.ANNOTATION_SHUTDOWN_RECORD: ShutdownRecord().serialize()},
         {names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
     ],
@@ -97,7 +97,7 @@ def test_corrupt_shutdown_record_is_rebuilt_from_jobs(make_snapshot, make_shutdo
         make_shutdown_job(2, -300, owner="uid-worker-01", end="Failed"),
         make_shutdown_job(3, -100, owner="uid-worker-01"),
     )
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: text, names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     (found,) = find_repairs(make_snapshot(annotations, jobs=jobs), settings)
     record = ShutdownRecord.parse(found.value)
     assert len(record.start_times) == 3
@@ -107,14 +107,14 @@ def test_corrupt_shutdown_record_is_rebuilt_from_jobs(make_snapshot, make_shutdo
 
 
 def test_missing_record_is_rebuilt_if_sequence_number_or_job_exists(make_snapshot, make_shutdown_job, settings):
-    number = {names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    number = {names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     (found,) = find_repairs(make_snapshot(number, jobs=(make_shutdown_job(3, -100, owner="uid-worker-01"),)), settings)
     record = ShutdownRecord.parse(found.value)
     assert record.job_name == record.counted_job == "worker-01-shutdown-3"
     assert record.in_progress is True
     assert "is missing" in found.message
     found = find_repairs(make_snapshot({}, jobs=(make_shutdown_job(3, -100),)), settings)
-    assert repaired_values(found)[names.ANNOTATION_SHUTDOWN_SEQ] == "3"
+    assert repaired_values(found)[names.ANNOTATION_SHUTDOWN_SEQUENCE] == "3"
     assert (
         ShutdownRecord.parse(repaired_values(found)[names.ANNOTATION_SHUTDOWN_RECORD]).job_name
         == "worker-01-shutdown-3"
@@ -124,14 +124,14 @@ def test_missing_record_is_rebuilt_if_sequence_number_or_job_exists(make_snapsho
 @pytest.mark.parametrize("job_numbers", [(), (2,)])
 def test_rebuilt_record_ends_now_if_latest_job_is_gone(make_snapshot, make_shutdown_job, settings, job_numbers):
     snapshot = make_snapshot(
-        {names.ANNOTATION_SHUTDOWN_SEQ: "3"}, jobs=[make_shutdown_job(n, -900, end="Failed") for n in job_numbers]
+        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}, jobs=[make_shutdown_job(n, -900, end="Failed") for n in job_numbers]
     )
     (found,) = find_repairs(snapshot, settings)
     assert ShutdownRecord.parse(found.value).ended_at == snapshot.now.replace(microsecond=0)
 
 
 def test_rebuilt_record_of_finished_job_is_closed(make_snapshot, make_shutdown_job, settings):
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "gone", names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "gone", names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     (found,) = find_repairs(make_snapshot(annotations, jobs=(make_shutdown_job(3, -100, end="Complete"),)), settings)
     assert not json.loads(found.value).get("open", False)
 
@@ -161,7 +161,7 @@ def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, te
 
 
 def rebuilt_record(make_snapshot, settings, number, *jobs):
-    annotations = {names.ANNOTATION_SHUTDOWN_SEQ: str(number)}
+    annotations = {names.ANNOTATION_SHUTDOWN_SEQUENCE: str(number)}
     found = repaired_values(find_repairs(make_snapshot(annotations, jobs=jobs), settings))
     return ShutdownRecord.parse(found[names.ANNOTATION_SHUTDOWN_RECORD])
 
@@ -216,15 +216,17 @@ def test_rebuilt_record_of_first_shutdown_without_job_ends_now(make_snapshot, se
 
 @pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0), ("100000001", 0)])
 def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shutdown_job, settings, text, number):
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "{}", names.ANNOTATION_SHUTDOWN_SEQ: text}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "{}", names.ANNOTATION_SHUTDOWN_SEQUENCE: text}
     assert shutdown_sequence(make_snapshot(annotations).slot) == number
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(text)]), settings)
-    assert repaired_values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQ: "0"})
+    assert repaired_values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQUENCE: "0"})
 
 
 @pytest.mark.parametrize(("text", "quoted"), [(None, "is missing,"), ("oops", 'has the invalid value "oops",')])
 def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, settings, text, quoted):
-    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_RECORD], text) if text else {}
+    annotations = (
+        dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQUENCE, names.ANNOTATION_SHUTDOWN_RECORD], text) if text else {}
+    )
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(1)]), settings)
     assert [quoted in repair.message for repair in found] == [True, True]
 

@@ -11,8 +11,8 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownOutcome, ShutdownRecord
 from homelab_autoscaler.phase.decision_table import RULES
+from homelab_autoscaler.slot.shutdown_record import ShutdownOutcome, ShutdownRecord
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 

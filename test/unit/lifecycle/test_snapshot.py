@@ -18,7 +18,6 @@ from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot_readers import node_of_scheduled_machine
 from homelab_autoscaler.lifecycle.status.conditions import last_job_failure
 from homelab_autoscaler.phase import (
@@ -31,6 +30,7 @@ from homelab_autoscaler.phase import (
     state,
 )
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 
 def rejection_reason(snapshot, operation, claim_uid, job):

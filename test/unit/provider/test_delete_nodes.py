@@ -183,7 +183,7 @@ def test_failed_boot_is_acknowledged_and_no_longer_listed(env):
     env.scaler.delete("lab", [env.fake_node(claim_provider_id(claim), "create-error")])
     assert env.instances() == {}
     assert not env.claims()["lab-0"].deleting
-    assert names.ANNOTATION_ACKNOWLEDGED in env.claims()["lab-0"].metadata.annotations
+    assert names.ANNOTATION_FAILURE_ACKNOWLEDGED_AT in env.claims()["lab-0"].metadata.annotations
     env.scaler.delete("lab", [env.fake_node(claim_provider_id(claim), "create-error")])
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.lock import read_lock
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 INVALID_VALUES = [None, "", " ", "-1", "²", "9" * 5000, "nan", "inf", "1e308", "[]", "true", 1.5, True, [], {}]
 INVALID_TIMES = ["9999-12-31T23:59:59Z", "0001-01-01T00:00:00Z", "2026-03-04T09:00:00"]

@@ -10,10 +10,10 @@ from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle import pause
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.lists import first_blocker
-from homelab_autoscaler.lifecycle.pause import ClaimPause, updated_claim_pause
+from homelab_autoscaler.lifecycle.pause import PausedTimers, updated_claim_pause
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.freeze import FreezeAnnotation, FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ def make_pool():
 @pytest.fixture
 def make_frozen_pool(make_pool, make):
     """Return a builder for a pool that is frozen between two times, given in seconds."""
-    return lambda since, until: make_pool(FreezeAnnotation(make.at(until), make.at(since), "router").serialize())
+    return lambda since, until: make_pool(Freeze(make.at(until), make.at(since), "router").serialize())
 
 
 def pending_claim(make, deadline=600, paused=None, **fields):
@@ -40,8 +40,8 @@ def pending_claim(make, deadline=600, paused=None, **fields):
 
 
 def test_freeze_round_trips_through_annotation(make, make_pool):
-    freeze = FreezeAnnotation(make.at(60), make.at(0), 'the "new" breaker, größer')
-    assert FreezeAnnotation.read(make_pool(freeze.serialize())) == freeze
+    freeze = Freeze(make.at(60), make.at(0), 'the "new" breaker, größer')
+    assert Freeze.read(make_pool(freeze.serialize())) == freeze
 
 
 @pytest.mark.requirement("FREEZE-10")
@@ -66,7 +66,7 @@ def test_invalid_annotation_freezes_pool_and_is_quoted(make, make_pool, value):
 
 def test_freeze_reason_is_reduced_to_one_short_line(make, make_pool):
     text = find_active_freeze(
-        make_pool(FreezeAnnotation(make.at(60), reason="a\nb\x1b[31m" + "x" * 5000).serialize()), make.at(0)
+        make_pool(Freeze(make.at(60), reason="a\nb\x1b[31m" + "x" * 5000).serialize()), make.at(0)
     ).message
     assert text.isprintable()
     assert len(text) < 500
@@ -109,7 +109,7 @@ def timeout_start(make, since, claim, group, at):
 def test_deadline_resumes_with_remaining_time_after_freeze(make, make_frozen_pool):
     """A deadline at 600 has 500 s left when the freeze starts at 100, so it moves to 1000 + 500."""
     found = deadline_pause(make, pending_claim(make, 600), make_frozen_pool(100, 1000), 130)
-    assert found == ClaimPause(make.at(1000), timedelta(seconds=500))
+    assert found == PausedTimers(make.at(1000), timedelta(seconds=500))
     assert found.deadline == make.at(1500)
     after = pending_claim(make, 1500, found)
     for now in (140, 999, 1001, 1499):
@@ -118,28 +118,28 @@ def test_deadline_resumes_with_remaining_time_after_freeze(make, make_frozen_poo
 
 def test_claim_created_during_freeze_gets_full_time_afterwards(make, make_frozen_pool):
     found = deadline_pause(make, pending_claim(make, 900, created=200), make_frozen_pool(100, 1000), 201)
-    assert found == ClaimPause(make.at(1000), timedelta(seconds=700))
+    assert found == PausedTimers(make.at(1000), timedelta(seconds=700))
 
 
 def test_early_unfreeze_moves_deadline_earlier(make, make_pool, make_frozen_pool):
-    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
+    claim = pending_claim(make, 1500, PausedTimers(make.at(1000), timedelta(seconds=500)))
     for group in (make_pool(), make_frozen_pool(100, 400)):
-        assert deadline_pause(make, claim, group, 400) == ClaimPause(make.at(400), timedelta(seconds=500))
+        assert deadline_pause(make, claim, group, 400) == PausedTimers(make.at(400), timedelta(seconds=500))
 
 
 def test_extending_freeze_preserves_remaining_time(make, make_frozen_pool):
-    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
-    assert deadline_pause(make, claim, make_frozen_pool(100, 3000), 900) == ClaimPause(
+    claim = pending_claim(make, 1500, PausedTimers(make.at(1000), timedelta(seconds=500)))
+    assert deadline_pause(make, claim, make_frozen_pool(100, 3000), 900) == PausedTimers(
         make.at(3000), timedelta(seconds=500)
     )
-    assert deadline_pause(make, claim, make_frozen_pool(100, 3000), 1200) == ClaimPause(
+    assert deadline_pause(make, claim, make_frozen_pool(100, 3000), 1200) == PausedTimers(
         make.at(3000), timedelta(seconds=500)
     )
 
 
 def test_deadline_keeps_running_between_two_freezes(make, make_frozen_pool):
-    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
-    assert deadline_pause(make, claim, make_frozen_pool(1200, 3000), 1201) == ClaimPause(
+    claim = pending_claim(make, 1500, PausedTimers(make.at(1000), timedelta(seconds=500)))
+    assert deadline_pause(make, claim, make_frozen_pool(1200, 3000), 1201) == PausedTimers(
         make.at(3000), timedelta(seconds=300)
     )
 
@@ -165,18 +165,18 @@ def test_open_ended_freeze_is_recorded_once_and_ends_with_annotation(make, make_
     found = deadline_pause(make, pending_claim(make, 600), make_pool("?"), 100)
     claim = pending_claim(make, 999, found)
     assert deadline_pause(make, claim, make_pool("?"), 86400) is None
-    assert deadline_pause(make, claim, make_pool(), 86400) == ClaimPause(make.at(86400), timedelta(seconds=500))
+    assert deadline_pause(make, claim, make_pool(), 86400) == PausedTimers(make.at(86400), timedelta(seconds=500))
 
 
 @pytest.mark.parametrize("value", ["", "x", "[]", "{}", '{"until": 3}', '{"until": "2026-03-04T18:00:00"}'])
 def test_invalid_pause_annotation_on_claim_is_ignored(make, make_frozen_pool, value):
     claim = make.claim(annotations={names.ANNOTATION_PAUSED_TIMERS: value})
-    assert ClaimPause.read(claim) is None
+    assert PausedTimers.read(claim) is None
     assert deadline_pause(make, claim, make_frozen_pool(100, 1000), 130).until == make.at(1000)
 
 
 def test_timeout_counts_from_end_of_latest_freeze(make, make_pool, make_frozen_pool):
-    claim = pending_claim(make, 1500, ClaimPause(make.at(300)))
+    claim = pending_claim(make, 1500, PausedTimers(make.at(300)))
     assert timeout_start(make, 0, claim, make_pool(), 400) == make.at(300)
     assert timeout_start(make, 0, claim, make_pool(), 200) == make.at(200), "the freeze has just ended early"
     assert timeout_start(make, 0, claim, make_frozen_pool(0, 350), 400) == make.at(350)
@@ -185,5 +185,5 @@ def test_timeout_counts_from_end_of_latest_freeze(make, make_pool, make_frozen_p
 
 
 def test_unreadable_freeze_after_an_earlier_freeze_pauses_the_deadline_without_an_end(make, make_pool):
-    claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
-    assert deadline_pause(make, claim, make_pool("?"), 1200) == ClaimPause(None, timedelta(seconds=300))
+    claim = pending_claim(make, 1500, PausedTimers(make.at(1000), timedelta(seconds=500)))
+    assert deadline_pause(make, claim, make_pool("?"), 1200) == PausedTimers(None, timedelta(seconds=300))

@@ -256,7 +256,9 @@ def test_lock_with_future_timestamp_holds_while_it_is_renewed(make):
 def test_first_seen_time_of_removed_lock_does_not_apply_to_next_lock(make):
     slots, locks, clock = set_up_locks(make, lock_annotations(make, timeout="5m"))
     locks.record_first_seen(slots.slot())
-    slots.annotations = {key: value for key, value in slots.annotations.items() if key == names.ANNOTATION_LOCK_SEEN}
+    slots.annotations = {
+        key: value for key, value in slots.annotations.items() if key == names.ANNOTATION_LOCK_FIRST_SEEN
+    }
     clock.advance(DAY)
     assert locks.record_first_seen(slots.slot()).metadata.annotations == {}
     slots.annotations = lock_annotations(make, timeout="5m")
@@ -267,7 +269,7 @@ def test_first_seen_time_of_removed_lock_does_not_apply_to_next_lock(make):
 @pytest.mark.parametrize("first_seen", ["", "soon", "2999-01-01T00:00:00Z", "x y", "2031-01-01T00:00:00Z 00000000"])
 def test_invalid_first_seen_annotation_is_rewritten(make, first_seen):
     slots, locks, clock = set_up_locks(
-        make, lock_annotations(make, timeout="5m", **{names.ANNOTATION_LOCK_SEEN: first_seen})
+        make, lock_annotations(make, timeout="5m", **{names.ANNOTATION_LOCK_FIRST_SEEN: first_seen})
     )
     locks.record_first_seen(slots.slot())
     assert (locks.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW

@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api import names
 from homelab_autoscaler.slot.reclaim_request import (
-    HandledReclaimRequest,
+    LastReclaim,
     is_created_before_return_grace_end,
     last_handled_request,
     pending_reclaim_request,
@@ -45,10 +45,10 @@ def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, va
 @pytest.mark.parametrize(
     ("commands", "handled", "is_pending"),
     [
-        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T09:00:00Z", "r"), False),
-        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r"), True),
-        (["steam"], HandledReclaimRequest("uid-old-node", "2026-03-04T09:00:00Z", "r"), True),
-        ([], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r"), False),
+        (["steam"], LastReclaim("uid-node", "2026-03-04T09:00:00Z", "r"), False),
+        (["steam"], LastReclaim("uid-node", "2026-03-04T08:00:00Z", "r"), True),
+        (["steam"], LastReclaim("uid-old-node", "2026-03-04T09:00:00Z", "r"), True),
+        ([], LastReclaim("uid-node", "2026-03-04T08:00:00Z", "r"), False),
     ],
 )
 def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, commands, handled, is_pending):

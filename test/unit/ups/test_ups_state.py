@@ -7,7 +7,7 @@ from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.slot.shed_record import ShedRecord
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import next_status, resume_annotation
 
@@ -114,8 +114,8 @@ def slot_with_record(text):
 
 
 def test_shed_record_survives_round_trip():
-    record = ShedRecord("a-1", Call.MANUAL, START, "ada", outside_window=True)
-    assert ShedRecord.read(slot_with_record(record.serialize())) == record
+    record = ShedClaim("a-1", Call.MANUAL, START, "ada", outside_window=True)
+    assert ShedClaim.read(slot_with_record(record.serialize())) == record
 
 
 @pytest.mark.parametrize(
@@ -123,4 +123,4 @@ def test_shed_record_survives_round_trip():
     ["", "[]", '{"uid": "a", "call": []}', '{"call": "Manual"}', '{"uid": "a", "call": "Manual", "expiresAt": "soon"}'],
 )
 def test_invalid_shed_record_is_ignored(text):
-    assert ShedRecord.read(slot_with_record(text)) is None
+    assert ShedClaim.read(slot_with_record(text)) is None

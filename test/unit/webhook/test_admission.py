@@ -78,7 +78,7 @@ def test_claim_updates_and_deletes_are_always_allowed(make, operation, subresour
 def test_shed_pool_accepts_only_the_expired_successor_of_a_shed_claim(make, predecessor, expires_in, allowed):
     slot, claim = make.slot(), make.claim(call="Manual", spec={"expiresAt": format_time(make.at(expires_in))})
     slot.metadata.annotations[names.ANNOTATION_SHED_CLAIM] = '{"uid": "shed", "call": "Manual"}'
-    claim.metadata.annotations[names.ANNOTATION_HANDOVER] = predecessor
+    claim.metadata.annotations[names.ANNOTATION_HANDOVER_FROM] = predecessor
     pool = Group.from_json({**make.group(ups=UPS_SPEC).to_json(), "status": {"ups": {"state": "Shedding"}}})
     admission = ClaimValidator(lambda *_: slot, lambda *_: [], lambda *_: None, lambda: make.at(0), lambda *_: pool)
     decision = admission(review(claim))

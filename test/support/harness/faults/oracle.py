@@ -48,7 +48,7 @@ _IGNORED_PATHS = tuple(
         r"job .*status\.(?!succeeded|failed).*",
         r"job .*metadata\.(labels|annotations).*",
         # The shutdown record contains the times of recent shutdowns.
-        r"slot .*shutdown-ledger",
+        r"slot .*shutdown-record",
     )
 )
 _ESSENTIAL = re.compile(

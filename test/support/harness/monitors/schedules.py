@@ -198,7 +198,7 @@ class OneClaimPerWindow(Monitor):
         for other in state.claims(entry.after["spec"]["slotRef"]["name"]):
             if other is entry.after or _schedule_uid(other) != schedule:
                 continue
-            may_keep_finalizer = ended_by_reclaim(other) or names.ANNOTATION_HANDOVER in annotations(entry.after)
+            may_keep_finalizer = ended_by_reclaim(other) or names.ANNOTATION_HANDOVER_FROM in annotations(entry.after)
             if requests_machine(other) or (is_committed(other) and not may_keep_finalizer):
                 yield f"claim {entry.name} was created while {other['metadata']['name']} had the machine"
 

@@ -92,7 +92,10 @@ class ForeignMetadataPreserved(Monitor):
             yield from self._check_lock(entry, entry.before, entry.after, state)
 
     def _check_metadata(self, entry: ObjectChange, before: JsonObject, after: JsonObject) -> Iterator[str]:
-        records = {"annotations": names.ANNOTATION_APPLIED_ANNOTATIONS, "labels": names.ANNOTATION_APPLIED_LABELS}
+        records = {
+            "annotations": names.ANNOTATION_APPLIED_NODE_ANNOTATIONS,
+            "labels": names.ANNOTATION_APPLIED_NODE_LABELS,
+        }
         for field, record in records.items():
             applied = annotations(before).get(record, "").split(",")
             previous = before["metadata"].get(field) or {}

@@ -65,7 +65,7 @@ def _scenario(run: Callable[..., None], **fields: Any) -> Scenario:
 
 
 # If the claim is gone before a retry, the lock is taken again with the next number. No Job uses that number.
-_SHUTDOWN_NUMBER_PATHS: Final = (r"slot .*/shutdown-seq",)
+_SHUTDOWN_NUMBER_PATHS: Final = (r"slot .*/shutdown-sequence",)
 
 MANUAL_POWER_ON_SCENARIOS: Final = (
     _scenario(

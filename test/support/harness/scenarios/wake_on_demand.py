@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
 from harness.scenarios.lifecycle import Scenario
-from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.demand.backoff import WakeBackoff
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 def wake_for_wrong_guess(pool: VirtualPool, machine: str) -> None:
     """A pod wakes the machine and stays unschedulable, so the machine is released and the pod backs off."""
     create_pending_pod(pool.client, "stuck", pool.namespace, affinity=NEVER_SCHEDULED)
-    pool.until("a backoff", lambda: bool(WakeRecord.read(pool.slot(machine)).backoffs))
-    assert [entry.failures for entry in WakeRecord.read(pool.slot(machine)).active(pool.clock.now()).values()] == [1]
+    pool.until("a backoff", lambda: bool(WakeBackoff.read(pool.slot(machine)).backoffs))
+    assert [entry.failures for entry in WakeBackoff.read(pool.slot(machine)).active(pool.clock.now()).values()] == [1]
 
 
 WAKE_SCENARIOS: Final = (

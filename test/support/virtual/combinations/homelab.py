@@ -21,7 +21,7 @@ from homelab_autoscaler.actions.lookup import find_closed_schedule
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.apimachinery import resources
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.operator import OperatorKilled
@@ -216,7 +216,7 @@ class Homelab:
     def freeze(self, _: Machine) -> str:
         now = self.cluster.time.now().replace(microsecond=0)
         until = now + timedelta(seconds=self._rng.choice((45, 200, 500, 1000)))
-        self._annotate_group(FreezeAnnotation(until, since=now).serialize())
+        self._annotate_group(Freeze(until, since=now).serialize())
         return f"the pool is frozen until {until:%H:%M:%S}"
 
     def unfreeze(self, _: Machine) -> str:
@@ -396,7 +396,7 @@ class Homelab:
         self.cluster.annotate(self.cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze})
 
     def _is_frozen(self) -> bool:
-        freeze = FreezeAnnotation.read(self.cluster.get(Group, "pool"))
+        freeze = Freeze.read(self.cluster.get(Group, "pool"))
         return freeze is not None and freeze.is_active(self.cluster.time.now())
 
     def _is_paused(self) -> bool:

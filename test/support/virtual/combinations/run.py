@@ -16,7 +16,7 @@ from harness import monitors
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
 from homelab_api.v2alpha1.demand import WakeFor
-from homelab_autoscaler.demand.backoff import WakeRecord
+from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from virtual.combinations.homelab import FEATURES, UNDISTURBED_SECONDS, Homelab
@@ -278,7 +278,7 @@ class _OptInScenario(_Scenario):
             is_empty = not any(pod.get("nodeName") == node_name for pod in pods)
             return not (is_empty and claim.spec.request.call is Call.WAKE_ON_DEMAND)
         wake, slot = homelab.group.spec.wake_on_demand, self._cluster.slot(machine.name)
-        if wake is None or homelab.schedule(machine) is not None or WakeRecord.read(slot).backoffs:
+        if wake is None or homelab.schedule(machine) is not None or WakeBackoff.read(slot).backoffs:
             return True
         hostnames = {node_name, None} if wake.pods is WakeFor.ALL else {node_name}
         pending = (pod for pod in pods if "nodeName" not in pod and "affinity" not in pod)

@@ -5,8 +5,8 @@ import pytest
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_autoscaler.cli.commands.explain import format_explanation
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.text import CommandBuilder
 

@@ -9,7 +9,7 @@ from rich.console import Console
 from homelab_api import names
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.commands.status import overview
-from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain.expiry import describe_expiry
 from homelab_autoscaler.views.explain.slot import explain_slot
 from homelab_autoscaler.views.slot_summary import summarize_slots
@@ -27,9 +27,7 @@ def render_lines(renderable):
 def make_pool(make):
     def build(*, until=None, conditions=()):
         annotations = (
-            {names.ANNOTATION_FREEZE: FreezeAnnotation(make.at(until), make.at(0), "router").serialize()}
-            if until
-            else {}
+            {names.ANNOTATION_FREEZE: Freeze(make.at(until), make.at(0), "router").serialize()} if until else {}
         )
         metadata = {"name": "pool", "namespace": "lab", "annotations": annotations}
         return Group.from_json({"metadata": metadata, "spec": {}, "status": {"conditions": list(conditions)}})

@@ -9,9 +9,9 @@ import pytest
 
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import DriverStep, PowerAction
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 

@@ -66,7 +66,7 @@ def test_ready_patch_applies_pool_settings_and_removes_autoscaler_taint(make):
     )
     patch = ready_patch(node, slot, group, make.claim(phase="booting"))
     assert patch["metadata"]["labels"] == {"tier": "lab", **READY_LABELS}
-    annotations = {names.ANNOTATION_CORDONED_BY: None, names.ANNOTATION_APPLIED_LABELS: "tier"}
+    annotations = {names.ANNOTATION_CORDONED_BY: None, names.ANNOTATION_APPLIED_NODE_LABELS: "tier"}
     assert patch["metadata"]["annotations"] == annotations
     assert patch["spec"]["unschedulable"] is None
     assert patch["spec"]["taints"] == [

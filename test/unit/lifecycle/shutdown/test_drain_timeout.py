@@ -10,7 +10,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     current_drain_start,
     effective_drain_spec,
 )
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 NOT_STARTED = "not begun"
 POOL_TIMEOUT = "5m"

@@ -9,12 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from homelab_api import names
+from homelab_api import bounded_json, names
 from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.crd import DEFINITIONS
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler import bounded_json
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
 from homelab_autoscaler.runtime.errors import TransportError

@@ -4,18 +4,18 @@ import pytest
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_test import PowerTest
 
 
 def read_annotation(make, text):
-    return PowerCycleTestAnnotation.read(make.slot(metadata={"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: text}}))
+    return PowerTest.read(make.slot(metadata={"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: text}}))
 
 
 @pytest.mark.parametrize(("call", "stored"), [(Call.MANUAL, "Manual"), (None, "off")])
 def test_annotation_stores_previous_machine_state(make, call, stored):
     text = f'{{"until": "2026-03-04T09:38:15Z", "found": "{stored}", "by": "admin"}}'
-    assert PowerCycleTestAnnotation(make.now, call, "admin").serialize() == text
-    assert read_annotation(make, text) == PowerCycleTestAnnotation(make.now, call, "admin")
+    assert PowerTest(make.now, call, "admin").serialize() == text
+    assert read_annotation(make, text) == PowerTest(make.now, call, "admin")
 
 
 @pytest.mark.parametrize("text", ["?", "[]", "{}", '{"until": "soon", "found": "off", "by": "admin"}'])
@@ -25,4 +25,4 @@ def test_invalid_annotation_is_ignored(make, text):
 
 @pytest.mark.parametrize(("left", "active"), [(-1, False), (0, False), (1, True), (3660, True), (3661, False)])
 def test_power_cycle_test_is_active_if_it_ends_within_61_minutes(make, left, active):
-    assert PowerCycleTestAnnotation(make.at(left), None, "admin").is_active(make.now) is active
+    assert PowerTest(make.at(left), None, "admin").is_active(make.now) is active

@@ -24,7 +24,7 @@ _CLOCK_SKEW_ALLOWANCE: Final = timedelta(minutes=1)
 
 
 @dataclass(frozen=True, slots=True)
-class PowerCycleTestAnnotation:
+class PowerTest:
     """The content of a slot's `power-test` annotation.
 
     Attributes:
@@ -39,7 +39,7 @@ class PowerCycleTestAnnotation:
     started_by: str
 
     @classmethod
-    def read(cls, slot: Node) -> PowerCycleTestAnnotation | None:
+    def read(cls, slot: Node) -> PowerTest | None:
         """Read the annotation, or return None if it is absent or invalid."""
         try:
             body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_POWER_CYCLE_TEST])

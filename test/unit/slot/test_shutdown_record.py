@@ -5,13 +5,13 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.shutdown.record import (
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.shutdown_record import (
     ShutdownOutcome,
     ShutdownPhase,
     ShutdownRecord,
     next_attempt_or_retry_at,
 )
-from homelab_autoscaler.settings import Settings
 
 SETTINGS = Settings()
 HOUR = timedelta(hours=1)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class ShedRecord:
+class ShedClaim:
     """What is needed to create a shed claim again.
 
     Attributes:
@@ -36,7 +36,7 @@ class ShedRecord:
     outside_window: bool = False
 
     @classmethod
-    def read(cls, slot: Node) -> ShedRecord | None:
+    def read(cls, slot: Node) -> ShedClaim | None:
         """Return the slot's record, or None if it is absent or invalid."""
         try:
             body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_SHED_CLAIM, "null"))
