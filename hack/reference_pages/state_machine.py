@@ -6,7 +6,7 @@ import inspect
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle import fsm
-from homelab_autoscaler.lifecycle.guards import lists
+from homelab_autoscaler.lifecycle.guards.table import BOTH, GUARDS, SHUTDOWN, STARTUP
 from reference_pages import DOCS, GENERATED_NOTE
 
 if TYPE_CHECKING:
@@ -21,8 +21,7 @@ def state_machine_page() -> str:
     sections = {
         "diagram": _state_diagram(),
         "transitions": _transitions_table(),
-        "startup-guards": _guards_table(lists.STARTUP_GUARDS),
-        "shutdown-guards": _guards_table(lists.SHUTDOWN_GUARDS),
+        "guards": _guards_table(),
     }
     page = STATE_MACHINE_PAGE.read_text(encoding="utf-8")
     for name, text in sections.items():
@@ -57,6 +56,16 @@ def _function_names(functions: Iterable[Callable[..., object]]) -> str:
     return ", ".join(f"`{function.__name__}`" for function in functions) or "none"
 
 
-def _guards_table(guard_list: Iterable[lists.Guard]) -> str:
-    rows = (f"| `{guard.__name__}` | {(inspect.getdoc(guard) or '').splitlines()[0]} |" for guard in guard_list)
-    return "\n".join(["| Guard | Purpose |", "|---|---|", *rows])
+def _guards_table() -> str:
+    lines = ["| Guard | Blocks | Purpose | Stops an unsuspended Job | While shed | Alternative |", "|---" * 6 + "|"]
+    for guard in GUARDS:
+        cells = (
+            f"`{guard.check.__name__}`",
+            {STARTUP: "startup", SHUTDOWN: "shutdown", BOTH: "both"}[guard.operations],
+            (inspect.getdoc(guard.check) or "").splitlines()[0],
+            "yes" if guard.stops_unsuspended_job else "no",
+            guard.when_shed.value,
+            f"`{guard.alternative.name.lower()}`" if guard.alternative else "none",
+        )
+        lines.append(f"| {' | '.join(cells)} |")
+    return "\n".join(lines)

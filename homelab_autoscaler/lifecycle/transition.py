@@ -8,8 +8,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle.guards.base import Blocked, GuardInput
-from homelab_autoscaler.lifecycle.guards.lists import first_blocker
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.phase import next_event
 
 if TYPE_CHECKING:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase, UpsState
-from homelab_autoscaler.lifecycle.guards import lists
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.table import keeps_claim_when_shed
 from homelab_autoscaler.lifecycle.shed_claims import record_for, valid_record
 from homelab_autoscaler.phase import Operation
 
@@ -29,7 +29,7 @@ def claim_to_shed(snapshot: SlotSnapshot, settings: Settings, operator: Operator
     if cut.state is UpsState.RECOVERING and not _may_have_lost_power(snapshot):
         return None
     inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, operator, claim.uid)
-    return None if any(guard(inputs) for guard in lists.KEEP_CLAIM_WHEN_SHED) else claim
+    return None if keeps_claim_when_shed(inputs) else claim
 
 
 def _may_have_lost_power(snapshot: SlotSnapshot) -> bool:

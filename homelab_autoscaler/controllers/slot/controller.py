@@ -35,6 +35,7 @@ from homelab_autoscaler.controllers.slot import (
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
+from homelab_autoscaler.lifecycle.guards.base import Alternative
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
@@ -96,6 +97,20 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
 """These run in order until a result has `stop` set."""
 
 
+def hand_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Create the successor of the claim that is ending, if it is due."""
+    next_claim.hand_over(deps, snapshot)
+    return CONTINUE
+
+
+ALTERNATIVE_STEPS: Final[dict[Alternative, Step]] = {
+    Alternative.HAND_OVER: hand_over,
+    Alternative.KEEP_ON: power_on.keep_on,
+    Alternative.ADOPT: power_on.adopt,
+    Alternative.LEAVE_TO_OWNER: power_on.leave_to_owner,
+}
+
+
 class SlotReconciler:
     """Reconciles slots, which are `Node` custom resources."""
 
@@ -154,6 +169,8 @@ class SlotReconciler:
                 result |= step(deps, snapshot)
                 if result.stop:
                     break
+            if result.alternative is not None:
+                result |= ALTERNATIVE_STEPS[result.alternative](deps, snapshot)
             # Show on the claim why its operation is delayed.
             result |= status.copy_waits_to_claim(deps, snapshot, result)
             update_kept_node(deps, snapshot)

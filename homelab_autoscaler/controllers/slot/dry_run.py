@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
@@ -25,17 +25,9 @@ from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_
 from homelab_autoscaler.demand.idle import is_candidate, plan_releases
 from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle import events, power_on
-from homelab_autoscaler.lifecycle.guards import lists
-from homelab_autoscaler.lifecycle.guards.base import (
-    ADOPTING,
-    KEPT_ON,
-    NOT_REQUESTED,
-    POWERED_ON_BY_OWNER,
-    Blocked,
-    Effect,
-    GuardInput,
-)
+from homelab_autoscaler.lifecycle.guards.base import Alternative, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.node.memory import restore_patch
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_wait
@@ -43,7 +35,6 @@ from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.lifecycle.startup.reuse import find_reusable_startup
-from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.maintenance.plan import expiry_to_set, next_wake, plan_wakes, wake_request
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
@@ -65,14 +56,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 T = TypeVar("T", bound=KubeObject)
-
-_INSTEAD_OF_SHUTDOWN: Final = {
-    ADOPTING: "adopt the running machine {name} into pool {pool} (adoptRunningMachines)",
-    POWERED_ON_BY_OWNER: "drain node {node} and leave machine {name} on, because its owner powered it on",
-    KEPT_ON: "keep machine {name} on for manualPowerOn.keepFor, because it was powered on manually",
-    conditions.STILL_REQUESTED: "keep machine {name} on: {message}",
-}
-"""By the reason of a guard's block, what a real run does instead of the shutdown."""
 
 
 def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -304,18 +287,21 @@ class _Prediction:
         deps, snapshot, claim = self._deps, self._snapshot, self._snapshot.owning_claim
         name, claim_uid = snapshot.slot.name, claim.uid if claim else ""
         inputs = GuardInput(operation, snapshot, deps.settings, RunningOperatorState(deps), claim_uid, job)
-        for blocked in lists.all_blockers(inputs):
-            if blocked.reason == NOT_REQUESTED:
-                continue  # The decision table has been evaluated above.
+        for blocked in all_blockers(inputs, assume_due=True):
             self._recheck(blocked.until)
-            if (template := _alternative(operation, blocked)) is not None:
+            if blocked.alternative is not None:
                 values = {"name": name, "node": snapshot.node_name, "pool": snapshot.slot.group}
-                self._actions.append(template.format(message=blocked.message, **values))
-                if blocked.reason == POWERED_ON_BY_OWNER and deps.schedules.is_claim_due(snapshot.slot):
+                self._actions.append(blocked.alternative.value.format(message=blocked.message, **values))
+                if blocked.alternative is Alternative.LEAVE_TO_OWNER and deps.schedules.is_claim_due(snapshot.slot):
                     self._note_delay("its schedule requests it, but cannot claim it yet", None)
+                return
+            if blocked.effect is Effect.CANCEL:
+                self._actions.append(f"leave machine {name} unchanged: {blocked.message}")
                 return
             self._note_delay(blocked.message, blocked.until)
         if claim is not None and operation is Operation.START_NODE:
+            if job is None:
+                deps.startup_throttle.enqueue(snapshot)  # The predictions for other slots count this startup.
             if find_reusable_startup(snapshot, deps.settings) is not None:
                 self._actions.append(f"continue the boot of machine {name} for claim {claim.name}")
                 return
@@ -347,13 +333,6 @@ class _Prediction:
     def _recheck(self, at: datetime | None) -> None:
         if at is not None and at > self._snapshot.now:
             self.recheck_at = min(at, self.recheck_at or at)
-
-
-def _alternative(operation: Operation, blocked: Blocked) -> str | None:
-    """Return a template for what a real run does instead of the operation, or None if the guard only delays it."""
-    if operation is Operation.SHUTDOWN_NODE and blocked.reason in _INSTEAD_OF_SHUTDOWN:
-        return _INSTEAD_OF_SHUTDOWN[blocked.reason]
-    return "leave machine {name} unchanged: {message}" if blocked.effect is Effect.CANCEL else None
 
 
 def _shutdown_reason(claim: NodeClaim | None) -> str:

@@ -10,16 +10,12 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_api import names
-from homelab_api.v2alpha1 import PowerState, SlotCondition
-from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
-from homelab_autoscaler.claim.sources import ADOPTION
-from homelab_autoscaler.controllers.slot import power_on
-from homelab_autoscaler.controllers.slot.next_claim import hand_over
+from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
-from homelab_autoscaler.lifecycle.guards.base import ADOPTING, KEPT_ON, POWERED_ON_BY_OWNER, Blocked, Effect
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs import watch
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
@@ -56,7 +52,9 @@ def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) 
         return CONTINUE
     # If the API server denied the last Job's pod, keep reporting that until a new Job has a pod.
     deps.denials.keep_pod_denial()
-    return _trigger(deps, TransitionContext(deps, snapshot), operation) | STOP
+    ctx = TransitionContext(deps, snapshot)
+    result = _trigger(deps, ctx, operation)
+    return result | StepResult(stop=True, alternative=ctx.blocked.alternative if ctx.blocked else None)
 
 
 def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -127,7 +125,7 @@ def _record_finished_startup(
         return CONTINUE  # The Job monitor follows this startup.
     lock_error = deps.locks.conflict(snapshot.slot)
     if lock_error is not None:
-        return _report_lock(deps, snapshot, lock_error) | STOP
+        return report_lock(deps, snapshot, lock_error) | STOP
     if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
         # Recording the result releases the lock, which only its holder can do. Take the lock now, and record the
         # result in the next reconcile.
@@ -157,6 +155,11 @@ def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Op
     """
     stays_in_queue = False
     try:
+        needs_place = operation is Operation.START_NODE and ctx.job is None
+        if needs_place and (ctx.blocked is None or ctx.blocked.is_throttled):
+            wait = deps.startup_throttle.enqueue(ctx.snapshot)
+            if wait is not None and ctx.blocked is None:
+                del ctx.blocked  # Another worker has just queued an older claim, so evaluate the guards again.
         if NodeFSM(ctx).trigger(operation):
             stays_in_queue = True  # Until the cache shows the Job, so that other startups count this one.
             return StepResult(monitor=True)
@@ -167,7 +170,7 @@ def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Op
         stays_in_queue = not wait.conditions  # Only long waits report a condition. A brief wait keeps the place.
         return StepResult(wait.requeue_at, wait.conditions)
     except LockHeldError as error:
-        return _report_lock(deps, ctx.snapshot, error)
+        return report_lock(deps, ctx.snapshot, error)
     finally:
         if not stays_in_queue:
             deps.startup_throttle.dequeue(ctx.snapshot)
@@ -195,23 +198,8 @@ def _handle_blocked(
         discard_job = startup.discard_job if operation is Operation.START_NODE else rollback.discard_job
         discard_job(ctx, blocked)
 
-    if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
-        result |= _act_instead_of_shutdown(deps, ctx, blocked)
     _report_block(deps, ctx, blocked)
     return result
-
-
-def _act_instead_of_shutdown(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> StepResult:
-    """Claim or reclaim the machine if a guard blocked its shutdown for that purpose. Either keeps it powered on."""
-    if blocked.reason == conditions.STILL_REQUESTED:
-        hand_over(deps, ctx.snapshot)
-    if blocked.reason == ADOPTING:
-        return adopt(deps, ctx.snapshot)
-    if blocked.reason == KEPT_ON:
-        return power_on.keep_on(deps, ctx, blocked.until)
-    if blocked.reason == POWERED_ON_BY_OWNER:
-        return power_on.leave_to_owner(deps, ctx)
-    return CONTINUE
 
 
 def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> None:
@@ -236,21 +224,7 @@ def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job)
     return is_suspended and deps.locks.conflict(uncached.slot) is None
 
 
-def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Create a claim for a running machine that has none."""
-    if snapshot.power is PowerState.OFF:
-        # The kubelet runs, but the node is not Ready. That counts as off, so a claim would send a power-on command.
-        return CONTINUE
-    try:
-        # `read_at=None` makes the factory read the slot uncached first. Adoption is rare, so the cost is small.
-        claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=None)
-        log.info("adopted running machine", slot=snapshot.slot.name, claim=claim.name)
-    except SlotUnavailableError as error:
-        log.info("could not adopt running machine", slot=snapshot.slot.name, error=str(error))
-    return StepResult(deps.after_requeue_delay(snapshot.now))
-
-
-def _report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:
+def report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:
     """Report the wait for another operation's lock with a condition and an event. Requeue when the lock expires."""
     return StepResult(error.until, (conditions.locked(error),)) | _report_deferred(deps, snapshot, str(error))
 

@@ -1,7 +1,7 @@
 """The slot controller's steps for a machine that the operator did not power on.
 
-`record_power_on` keeps the slot's power-on record up to date. `leave_to_owner` and `keep_on` run instead of a shutdown
-that a guard has blocked for them. `lifecycle/power_on.py` makes the decisions. See docs/design/powered-on.md.
+`record_power_on` keeps the slot's power-on record up to date. `adopt`, `keep_on` and `leave_to_owner` run instead of a
+shutdown. `lifecycle/power_on.py` and the guard table make the decisions. See docs/design/powered-on.md.
 """
 
 from __future__ import annotations
@@ -18,27 +18,26 @@ from homelab_api.meta import ObjectMeta, format_time
 from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.names import is_next_name_free
-from homelab_autoscaler.claim.sources import MANUAL_POWER_ON
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL_POWER_ON
+from homelab_autoscaler.controllers.slot.operations import report_lock
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import events, power_on
-from homelab_autoscaler.lifecycle.guards.base import KEPT_ON, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.guards.base import Alternative
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
+from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
-from homelab_autoscaler.lifecycle.transition import RequeueError
+from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import AlreadyExistsError
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
-    from datetime import datetime
-
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.transition import TransitionContext
 
 log = structlog.get_logger(__name__)
 
@@ -114,26 +113,38 @@ def _has_resumed(deps: ControllerDependencies, snapshot: SlotSnapshot, record: P
     return renewed_at is not None and renewed_at.isoformat() != record.lease_renewed_at
 
 
-def leave_to_owner(deps: ControllerDependencies, ctx: TransitionContext) -> StepResult:
-    """Drain the node as for a shutdown, then create a PowerButton reclaim, which ends the claim.
+def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Create a claim for a running machine that has none."""
+    if snapshot.power is PowerState.OFF:
+        # The kubelet runs, but the node is not Ready. That counts as off, so a claim would send a power-on command.
+        return CONTINUE
+    try:
+        # `read_at=None` makes the factory read the slot uncached first. Adoption is rare, so the cost is small.
+        claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=None)
+        log.info("adopted running machine", slot=snapshot.slot.name, claim=claim.name)
+    except SlotUnavailableError as error:
+        log.info("could not adopt running machine", slot=snapshot.slot.name, error=str(error))
+    return StepResult(deps.after_requeue_delay(snapshot.now))
 
-    Raises:
-        LockHeldError: Another operation holds the slot lock.
-    """
-    snapshot, claim = ctx.snapshot, ctx.claim
+
+def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Drain the node as for a shutdown, then create a PowerButton reclaim, which ends the claim."""
+    ctx, claim = TransitionContext(deps, snapshot), snapshot.owning_claim
     if claim is not None and claim.active:
         if power_on.has_outlived_claim(snapshot, deps.settings):
             return CONTINUE  # The claim controller completes the claim first.
     elif deps.schedules.is_claim_due(snapshot.slot) and not snapshot.slot.deleting:
         return CONTINUE
-    if current_drain_start(snapshot) is None and not _is_blocked_uncached(ctx, POWERED_ON_BY_OWNER):
+    if current_drain_start(snapshot) is None and not _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
         return stop_and_requeue(deps, snapshot)
     try:
         shutdown.lock_slot(ctx)
         shutdown.cordon_and_drain_node(ctx)
     except RequeueError as wait:
         return StepResult(wait.requeue_at, wait.conditions)
-    if _is_blocked_uncached(ctx, POWERED_ON_BY_OWNER):
+    except LockHeldError as error:
+        return report_lock(deps, snapshot, error)
+    if _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
         _create_reclaim(deps, snapshot.slot)
     return stop_and_requeue(deps, snapshot)
 
@@ -152,9 +163,10 @@ def _create_reclaim(deps: ControllerDependencies, slot: Node) -> None:
     deps.recorder.event(slot, "Normal", events.POWERED_ON_BY_OWNER, message)
 
 
-def keep_on(deps: ControllerDependencies, ctx: TransitionContext, until: datetime | None) -> StepResult:
+def keep_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Create the expiring claim of `manualPowerOn.keepFor`. Until that is possible, the guard keeps the machine on."""
-    snapshot, slot = ctx.snapshot, ctx.snapshot.slot
+    ctx, slot = TransitionContext(deps, snapshot), snapshot.slot
+    until = power_on.kept_on_until(snapshot, power_on.current_record(snapshot, deps.settings))
     if until is None or snapshot.power is PowerState.OFF or is_under_test(slot):
         return CONTINUE
     predecessor_uid = ctx.claim.uid if ctx.claim and ctx.claim.active else ""
@@ -162,7 +174,7 @@ def keep_on(deps: ControllerDependencies, ctx: TransitionContext, until: datetim
         return CONTINUE  # The claim controller completes the claim first.
     if not predecessor_uid and not is_next_name_free(slot, snapshot.claims):
         return StepResult(deps.after_requeue_delay(snapshot.now))
-    if not _is_blocked_uncached(ctx, KEPT_ON):
+    if not _is_chosen_uncached(ctx, Alternative.KEEP_ON):
         return stop_and_requeue(deps, snapshot)
     # A schedule would otherwise release the claim outside its windows.
     annotations = {ANNOTATION_OUTSIDE_WINDOW: "true"}
@@ -177,7 +189,7 @@ def keep_on(deps: ControllerDependencies, ctx: TransitionContext, until: datetim
     return stop_and_requeue(deps, snapshot)
 
 
-def _is_blocked_uncached(ctx: TransitionContext, reason: str) -> bool:
-    """Return whether the same guard blocks the shutdown on an uncached read. The machine may have just been claimed."""
+def _is_chosen_uncached(ctx: TransitionContext, alternative: Alternative) -> bool:
+    """Return whether an uncached read leads to the same alternative. The machine may have just been claimed."""
     blocked = check_guards(ctx, Operation.SHUTDOWN_NODE, ctx.deps.uncached_snapshots.read(*ctx.snapshot.key))
-    return blocked is not None and blocked.reason == reason
+    return blocked is not None and blocked.alternative is alternative

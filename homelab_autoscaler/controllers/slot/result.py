@@ -10,6 +10,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.guards.base import Alternative
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
@@ -22,12 +23,14 @@ class StepResult:
         conditions: Slot conditions to report. A later one replaces an earlier one of the same type.
         stop: Skip the remaining steps.
         monitor: Hand the slot to the Job monitor.
+        alternative: What to do instead of the shutdown that is due, as the guard table has decided.
     """
 
     requeue_at: datetime | None = None
     conditions: tuple[Condition, ...] = ()
     stop: bool = False
     monitor: bool = False
+    alternative: Alternative | None = None
 
     def __or__(self, other: StepResult) -> StepResult:
         conditions = {entry.type: entry for entry in (*self.conditions, *other.conditions)}
@@ -37,6 +40,7 @@ class StepResult:
             conditions=tuple(conditions.values()),
             stop=self.stop or other.stop,
             monitor=self.monitor or other.monitor,
+            alternative=self.alternative or other.alternative,
         )
 
 

@@ -18,7 +18,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.controllers.slot import operations
+from homelab_autoscaler.controllers.slot.power_on import adopt
 from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import find_error
 from homelab_autoscaler.lifecycle import events
@@ -62,7 +62,7 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
     if _mark_storage_unknown(deps, snapshot) or any(_convert_claim(deps, snapshot, claim) for claim in snapshot.claims):
         return stop_and_requeue(deps, snapshot)
     if _is_unclaimed(deps, snapshot) and snapshot.power is PowerState.ON:
-        return operations.adopt(deps, snapshot)
+        return adopt(deps, snapshot)
     if inherited := next(filter(is_inherited_claim, snapshot.claims), None):
         replace_finalizer(deps, inherited)
     elif is_inherited_slot(slot):

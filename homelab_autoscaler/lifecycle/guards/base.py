@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
@@ -26,17 +26,21 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict
     from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
-# Reasons that other modules react to.
-ADOPTING: Final = "Adopting"
-DEVICE_COOLDOWN: Final = "DeviceCooldown"
-KEPT_ON: Final = "PoweredOnManually"
-NOT_REQUESTED: Final = "NotRequested"
-POWER_CUT: Final = "PowerCut"
-POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"
+
+class Alternative(Enum):
+    """What the slot controller does instead of a shutdown. The value describes it in a dry run."""
+
+    HAND_OVER = "keep machine {name} on: {message}"
+    KEEP_ON = "keep machine {name} on for manualPowerOn.keepFor, because it was powered on manually"
+    ADOPT = "adopt the running machine {name} into pool {pool} (adoptRunningMachines)"
+    LEAVE_TO_OWNER = "drain node {node} and leave machine {name} on, because its owner powered it on"
 
 
 class Effect(Enum):
-    """What a guard's `Blocked` result does to an operation that has begun but has not sent its power command."""
+    """What a guard's `Blocked` result does to an operation that has begun but has not sent its power command.
+
+    Every effect deletes an unsuspended Job whose power command has not begun. See `jobs/watch.py`.
+    """
 
     DELAY = auto()
     """A suspended Job is deleted and created again later. A drained Node stays cordoned."""
@@ -58,6 +62,8 @@ class Blocked:
         condition_type: The slot condition that reports the block. None if the block is brief or reported elsewhere.
         warning: The reason of a warning event to publish, or "".
         is_throttled: The startup waits for the boot throttle. That does not count towards the claim's deadline.
+        is_routine: The block is part of normal operation, so a Job that it delays gets no event.
+        alternative: The `alternative` in the guard's row of the table. The guard itself does not set it.
     """
 
     reason: str
@@ -67,6 +73,8 @@ class Blocked:
     condition_type: str | None = SlotCondition.WAITING
     warning: str = ""
     is_throttled: bool = False
+    is_routine: bool = False
+    alternative: Alternative | None = None
 
     @classmethod
     def from_condition(cls, condition: Condition, until: datetime | None, effect: Effect = Effect.DELAY) -> Blocked:
@@ -132,8 +140,8 @@ class OperatorState:
         """Return the error that acquiring the slot's lock would raise, or None."""
         return None
 
-    def request_startup(self, _snapshot: SlotSnapshot, _job: Job | None, /) -> ThrottleWait | None:
-        """Return why the boot throttle delays the startup, or None. This may queue the startup."""
+    def throttle_wait(self, _snapshot: SlotSnapshot, _job: Job | None, /) -> ThrottleWait | None:
+        """Return why the boot throttle delays the startup, or None."""
         return None
 
     def cooldown_until(self, _job: Job, _now: datetime, /) -> datetime | None:

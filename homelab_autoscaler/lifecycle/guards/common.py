@@ -1,10 +1,10 @@
-"""The guards of both startups and shutdowns. `lists` sets their order."""
+"""The guards of both startups and shutdowns. `table` sets their order."""
 
 from __future__ import annotations
 
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guards.base import DEVICE_COOLDOWN, NOT_REQUESTED, Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.slot.takeover import TAKEOVER
@@ -50,7 +50,7 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
         message = "the operation is no longer needed"
     else:
         return None
-    return Blocked.without_condition(NOT_REQUESTED, message, Effect.CANCEL)
+    return Blocked.without_condition("NotRequested", message, Effect.CANCEL)
 
 
 def frozen(inputs: GuardInput) -> Blocked | None:
@@ -103,6 +103,5 @@ def device_cooling_down(inputs: GuardInput) -> Blocked | None:
     until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
     if until is None:
         return None
-    return Blocked.without_condition(
-        DEVICE_COOLDOWN, "pausing briefly after the previous Job on the same power device", Effect.PAUSE, until
-    )
+    message = "pausing briefly after the previous Job on the same power device"
+    return Blocked("DeviceCooldown", message, until, Effect.PAUSE, condition_type=None, is_routine=True)

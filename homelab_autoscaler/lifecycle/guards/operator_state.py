@@ -98,14 +98,11 @@ class RunningOperatorState(OperatorState):
         """Compare the lock with this process's identity and Lease."""
         return self._deps.locks.conflict(slot)
 
-    def request_startup(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
-        """Queue the startup in the boot throttle or, in the uncached check, verify the throttle's limits.
-
-        A startup that already has a suspended Job is not queued again. Only the uncached check can still delay it.
-        """
+    def throttle_wait(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
+        """Ask the boot throttle. Only the uncached check can delay a startup that already has a suspended Job."""
         if self._uncached:
             return self._deps.startup_throttle.check_uncached(snapshot)
-        return self._deps.startup_throttle.enqueue(snapshot) if job is None else None
+        return self._deps.startup_throttle.check(snapshot) if job is None else None
 
     def cooldown_until(self, job: Job, now: datetime, /) -> datetime | None:
         """Look up the cached Jobs that used the same devices."""

@@ -1,4 +1,4 @@
-"""The guards that apply only to shutdowns. `lists` sets their order."""
+"""The guards that apply only to shutdowns. `table` sets their order."""
 
 from __future__ import annotations
 
@@ -9,15 +9,7 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
 from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle import events, power_on
-from homelab_autoscaler.lifecycle.guards.base import (
-    ADOPTING,
-    KEPT_ON,
-    POWER_CUT,
-    POWERED_ON_BY_OWNER,
-    Blocked,
-    Effect,
-    GuardInput,
-)
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
@@ -47,7 +39,7 @@ def kept_on(inputs: GuardInput) -> Blocked | None:
     if until is None:
         return None
     message = f"the machine was powered on manually, so it stays on until {format_time(until)} (manualPowerOn.keepFor)"
-    return Blocked(KEPT_ON, message, until)
+    return Blocked(events.POWERED_ON_MANUALLY, message, until)
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:
@@ -61,9 +53,9 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
     ):
         return None
     if snapshot.group.spec.adopt_running_machines:
-        return Blocked.without_condition(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
+        return Blocked.without_condition("Adopting", f"pool {slot.group} adopts running machines", Effect.DELAY)
     if is_inherited_node(snapshot.node, slot):
-        return Blocked.without_condition(ADOPTING, "the previous operator has powered the machine on", Effect.DELAY)
+        return Blocked.without_condition("Adopting", "the previous operator has powered the machine on", Effect.DELAY)
     return None
 
 
@@ -84,14 +76,17 @@ def never_used(inputs: GuardInput) -> Blocked | None:
     return Blocked.from_condition(conditions.never_used(snapshot.slot.name, until), until)
 
 
+def undrainable_for_owner(inputs: GuardInput) -> Blocked | None:
+    """A Node that must not be drained for a shutdown is not drained for the owner who powered it on either."""
+    return powered_on_by_owner(inputs) and (wrong_machine(inputs) or protected_node(inputs))
+
+
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     """A machine with an owner stays on unless the operator powered it on. It is drained and reclaimed instead."""
     if inputs.power_on_record.state is not PowerOnState.BY_OWNER:
         return None
-    # A Node that must not be drained for a shutdown must not be drained for its owner either.
     message = "the machine's owner powered it on, so it stays on and is reclaimed after the drain"
-    until = inputs.after(inputs.settings.retry_interval)
-    return wrong_machine(inputs) or protected_node(inputs) or Blocked(POWERED_ON_BY_OWNER, message, until)
+    return Blocked(events.POWERED_ON_BY_OWNER, message, inputs.after(inputs.settings.retry_interval))
 
 
 def recovering(inputs: GuardInput) -> Blocked | None:
@@ -102,7 +97,7 @@ def recovering(inputs: GuardInput) -> Blocked | None:
     if (claim and demands_power_off(claim)) or is_kill_switch_on(snapshot) or is_force_requested(snapshot):
         return None
     message = "mains power is back, so the machine is not powered off before its pool resumes"
-    return Blocked(POWER_CUT, message, effect=Effect.CANCEL)
+    return Blocked("PowerCut", message, effect=Effect.CANCEL)
 
 
 def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:

@@ -1,4 +1,4 @@
-"""The guards that apply only to startups. `lists` sets their order."""
+"""The guards that apply only to startups. `table` sets their order."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.lifecycle.guards.base import KEPT_ON, POWER_CUT, Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.pause import PausedTimers, cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.status import conditions
 
@@ -28,7 +28,7 @@ def never_powers_on(inputs: GuardInput) -> Blocked | None:
         f"claim {claim.name} only keeps the machine on while it is running. Power the machine on manually, or run "
         f"`homelab-autoscaler unclaim {claim.slot_name}`"
     )
-    return Blocked(KEPT_ON, message, effect=Effect.CANCEL)
+    return Blocked("PoweredOnManually", message, effect=Effect.CANCEL)
 
 
 def already_running(inputs: GuardInput) -> Blocked | None:
@@ -43,7 +43,7 @@ def already_running(inputs: GuardInput) -> Blocked | None:
 def power_cut(inputs: GuardInput) -> Blocked | None:
     """Do not start a machine while its UPS is on battery, or until its pool resumes after shedding."""
     cut = inputs.snapshot.power_cut
-    return Blocked(POWER_CUT, cut.message) if cut else None
+    return Blocked("PowerCut", cut.message) if cut else None
 
 
 def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
@@ -85,9 +85,6 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
 
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
-    """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`.
-
-    This guard has a side effect. It can add the startup to the boot throttle's in-memory queue.
-    """
-    wait = inputs.operator.request_startup(inputs.snapshot, inputs.job)
+    """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`."""
+    wait = inputs.operator.throttle_wait(inputs.snapshot, inputs.job)
     return replace(Blocked.from_condition(wait.condition, wait.until), is_throttled=True) if wait else None

@@ -22,9 +22,9 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guards.base import DEVICE_COOLDOWN, Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.guards.lists import first_blocker
+from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.watch import stop_job_if_obsolete
@@ -78,8 +78,7 @@ def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | Non
     if not ctx.require_job().suspended:
         return None
     blocked = _unsuspend(ctx, operation)
-    # The pause between two Jobs on the same power device is routine, so it gets no event.
-    if blocked is not None and blocked.reason != DEVICE_COOLDOWN:
+    if blocked is not None and not blocked.is_routine:
         name = ctx.require_job().name
         log.info("Job is blocked", slot=ctx.slot.name, job=name, reason=blocked.reason, message=blocked.message)
         message = f"Job {name} was not started: {blocked.message}"

@@ -65,6 +65,9 @@ class _QueueEntry:
     expires_at: datetime
 
 
+_Queue = dict[NamespacedName, _QueueEntry]
+
+
 class StartupThrottle:
     """Decides which waiting startups may begin. Thread-safe.
 
@@ -81,16 +84,31 @@ class StartupThrottle:
         self._client = client
         self._namespace = namespace
         self._settings = settings
+        self._retry_interval = timedelta(seconds=settings.retry_interval)
         self._lock = threading.Lock()
-        self._queue: dict[NamespacedName, _QueueEntry] = {}
+        self._queue: _Queue = {}
         self._queue_restored = False
 
+    def check(self, snapshot: SlotSnapshot) -> ThrottleWait | None:
+        """Return why the owning claim's startup has to wait, or None if it may begin now. This changes nothing."""
+        request = self._request_to_queue(snapshot)
+        if request is None:
+            return None
+        with self._lock:
+            return self._find_wait(self._queue_with(request, snapshot.now), request, snapshot.now)
+
     def enqueue(self, snapshot: SlotSnapshot) -> ThrottleWait | None:
-        """Queue the owning claim's startup. Return why it has to wait, or None if it may begin now."""
-        request = _throttled_request(snapshot)
-        if request is None or reuse.find_reusable_startup(snapshot, self._settings) is not None:
-            return None  # No limit applies, or the claim reuses a startup and sends no power command.
-        return self._enqueue(request, snapshot.now)
+        """Queue the owning claim's startup and `check` it, as one atomic step."""
+        request, now = self._request_to_queue(snapshot), snapshot.now
+        if request is None:
+            return None
+        with self._lock:
+            self._queue, self._queue_restored = self._queue_with(request, now), True
+            wait = self._find_wait(self._queue, request, now)
+            if wait is not None:
+                # Keep the entry beyond the wait, so that a late reconcile does not cost the claim its position.
+                self._queue[request.slot] = _QueueEntry(request, (wait.until or now) + self._retry_interval)
+            return wait
 
     def dequeue(self, snapshot: SlotSnapshot) -> None:
         """Remove a startup that is blocked for a reason other than the throttle, so that it does not hold up others."""
@@ -136,39 +154,37 @@ class StartupThrottle:
         )
         return [new_condition(SlotCondition.CIRCUIT_LIMITS_DIFFER, True, "LowestLimitApplies", message)]
 
-    def _enqueue(self, request: StartupRequest, now: datetime) -> ThrottleWait | None:
-        """Queue the startup. Return why it must wait, counting older claims first."""
-        retry_interval = timedelta(seconds=self._settings.retry_interval)
-        with self._lock:
-            if not self._queue_restored:
-                self._queue_restored = True
-                self._restore_queue(now)
-            self._queue[request.slot] = _QueueEntry(request, now + retry_interval)
-            self._queue = {key: entry for key, entry in self._queue.items() if self._is_still_waiting(entry, now)}
-            in_progress = StartupsInProgress(self._cached, now, self._settings)
-            # Reserve room for each older claim that could start now.
-            for older in sorted((entry.request for entry in self._queue.values()), key=_queue_order):
-                if older == request:
-                    break
-                if in_progress.check(older) is None:
-                    in_progress.add(older)
-            blocked = in_progress.check(request)
-            if blocked is None:
-                return None
-            retry_at = blocked.until or now + retry_interval
-            # Keep the entry beyond `retry_at`, so that a late reconcile does not cost the claim its position.
-            self._queue[request.slot] = _QueueEntry(request, retry_at + retry_interval)
-            return ThrottleWait(blocked.condition, retry_at)
+    def _request_to_queue(self, snapshot: SlotSnapshot) -> StartupRequest | None:
+        """Return None if no limit applies, or if the claim reuses an earlier startup and sends no power command."""
+        request = _throttled_request(snapshot)
+        return request if request and reuse.find_reusable_startup(snapshot, self._settings) is None else None
 
-    def _restore_queue(self, now: datetime) -> None:
-        """Refill the queue after a restart, so that older claims keep their position for a short time."""
+    def _queue_with(self, request: StartupRequest, now: datetime) -> _Queue:
+        """Return a copy of the queue with this startup, and without those that no longer wait."""
+        queue = dict(self._queue.items() if self._queue_restored else self._entries_from_cache(now))
+        queue[request.slot] = _QueueEntry(request, now + self._retry_interval)
+        return {key: entry for key, entry in queue.items() if self._is_still_waiting(entry, now)}
+
+    def _find_wait(self, queue: _Queue, request: StartupRequest, now: datetime) -> ThrottleWait | None:
+        """Return why the startup must wait, after reserving room for each older claim that could start now."""
+        in_progress = StartupsInProgress(self._cached, now, self._settings)
+        for older in sorted((entry.request for entry in queue.values()), key=_queue_order):
+            if older == request:
+                break
+            if in_progress.check(older) is None:
+                in_progress.add(older)
+        wait = in_progress.check(request)
+        return wait and ThrottleWait(wait.condition, wait.until or now + self._retry_interval)
+
+    def _entries_from_cache(self, now: datetime) -> Iterable[tuple[NamespacedName, _QueueEntry]]:
+        """Yield the queue after a restart, so that older claims keep their position for a short time."""
         expires_at = now + timedelta(seconds=self._settings.requeue_delay)
         for slot in self._cached.slots.list():
             group = self._groups.get(slot.group, slot.namespace) if slot.group else None
             for claim in self._cached.claims_of(slot):
                 request = _startup_request(slot, group, claim)
                 if request.has_limits and claim.is_starting_up:
-                    self._queue[request.slot] = _QueueEntry(request, expires_at)
+                    yield request.slot, _QueueEntry(request, expires_at)
 
     def _is_still_waiting(self, queued: _QueueEntry, now: datetime) -> bool:
         """Return whether the entry has not expired and its claim, according to the cache, still needs a Job."""

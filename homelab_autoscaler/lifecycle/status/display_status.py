@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import DisplayStatus, PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards.lists import first_blocker
+from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.phase import (
     ClaimKind,
     Operation,

@@ -11,9 +11,8 @@ from homelab_api.v2alpha1 import ClaimCondition, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND
 from homelab_autoscaler.demand.idle import NEEDED_BY_PODS, stays_on_for_pods
-from homelab_autoscaler.lifecycle.guards.base import NOT_REQUESTED, GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards.lists import all_blockers
-from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
+from homelab_autoscaler.lifecycle.guards.base import Alternative, GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -51,10 +50,10 @@ def describe_expiry(snapshot: SlotSnapshot, claim: NodeClaim, expires_at: dateti
     state = _StateAtExpiry(settings)
     inputs = GuardInput(Operation.SHUTDOWN_NODE, expired, settings, state, claim.uid)
     # No shutdown is due while the machine is still starting, but one will be due by the time of the expiry.
-    blocked = next((blocked for blocked in all_blockers(inputs) if blocked.reason != NOT_REQUESTED), None)
+    blocked = next(all_blockers(inputs, assume_due=True), None)
     if blocked is None:
         return "The claim expires, and the machine is drained and powered off."
-    if blocked.reason == STILL_REQUESTED:
+    if blocked.alternative is Alternative.HAND_OVER:
         if (request := state.successor_request(expired)) and request.source is WAKE_ON_DEMAND:
             return f"The claim expires. The machine stays on for as long as a pod needs it. {_needed_by(claim)}"
         return "The claim expires. The machine stays on, because its schedule requests it then."

@@ -1,14 +1,17 @@
 """Random scenarios that combine features keep every guarantee. See docs/contributing/testing.md for more seeds."""
 
+from dataclasses import replace
+
 import pytest
 from virtual.combinations.run import run_seed
 
 from homelab_autoscaler.controllers.slot import next_claim
 from homelab_autoscaler.demand import usage
 from homelab_autoscaler.lifecycle.guards import common as common_guards
-from homelab_autoscaler.lifecycle.guards import lists
 from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
 from homelab_autoscaler.lifecycle.guards import startup as startup_guards
+from homelab_autoscaler.lifecycle.guards import table
+from homelab_autoscaler.lifecycle.guards.base import Alternative
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.maintenance import plan
@@ -38,17 +41,14 @@ def test_same_seed_gives_same_timeline():
     assert run_seed(1).timeline == run_seed(1).timeline
 
 
-def replace_shutdown_guard(monkeypatch, guard, replacement):
-    assert guard in lists.SHUTDOWN_GUARDS
-    mutated = tuple(replacement if entry is guard else entry for entry in lists.SHUTDOWN_GUARDS)
-    monkeypatch.setattr(lists, "SHUTDOWN_GUARDS", mutated)
-
-
 def ignore_owner_when_claim_ends(monkeypatch):
-    def guard(inputs):
+    def check(inputs):
         return None if inputs.snapshot.owning_claim else shutdown_guards.powered_on_by_owner(inputs)
 
-    replace_shutdown_guard(monkeypatch, shutdown_guards.powered_on_by_owner, guard)
+    rows = (
+        replace(row, check=check) if row.check is shutdown_guards.powered_on_by_owner else row for row in table.GUARDS
+    )
+    monkeypatch.setattr(table, "GUARDS", tuple(rows))
 
 
 def never_hand_over_to_schedule(monkeypatch):
@@ -57,11 +57,13 @@ def never_hand_over_to_schedule(monkeypatch):
 
 
 def skip_adoption_in_freeze(monkeypatch):
-    def guard(inputs):
-        blocked = common_guards.frozen(inputs)
-        return blocked and (shutdown_guards.powered_on_by_owner(inputs) or blocked)
+    def check(inputs):
+        return common_guards.frozen(inputs) and shutdown_guards.powered_on_by_owner(inputs)
 
-    replace_shutdown_guard(monkeypatch, common_guards.frozen, guard)
+    rows = list(table.GUARDS)
+    before_freeze = [row.check for row in rows].index(common_guards.frozen)
+    rows.insert(before_freeze, table.Guard(check, table.SHUTDOWN, alternative=Alternative.LEAVE_TO_OWNER))
+    monkeypatch.setattr(table, "GUARDS", tuple(rows))
 
 
 @pytest.mark.exhaustive
@@ -85,12 +87,7 @@ def test_random_scenarios_detect_removed_safeguard(monkeypatch, mutate, guarante
 
 
 OPT_IN_MUTATIONS = {
-    "S15": (
-        lists,
-        "STARTUP_GUARDS",
-        tuple(guard for guard in lists.STARTUP_GUARDS if guard is not startup_guards.power_cut),
-        (3,),
-    ),
+    "S15": (table, "GUARDS", tuple(row for row in table.GUARDS if row.check is not startup_guards.power_cut), (3,)),
     "U3": (next_claim, "desired_record", lambda *_: None, (3, 0)),
     "W1": (usage.Usage, "find_blocking_pods", lambda *_: [], (1, 2)),
     "W3": (plan, "_pool_blocker", lambda _: "", (22, 44)),

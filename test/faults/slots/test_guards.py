@@ -25,10 +25,11 @@ from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.lifecycle.guards import common as common_guards
-from homelab_autoscaler.lifecycle.guards import lists
 from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
 from homelab_autoscaler.lifecycle.guards import startup as startup_guards
+from homelab_autoscaler.lifecycle.guards import table
 from homelab_autoscaler.lifecycle.guards.base import Blocked
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import UNREACHABLE_CODE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -39,7 +40,7 @@ from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
-GUARD_LISTS = {"startup": "STARTUP_GUARDS", "shutdown": "SHUTDOWN_GUARDS"}
+OPERATIONS = {"startup": Operation.START_NODE, "shutdown": Operation.SHUTDOWN_NODE}
 HARDWARE_IDS = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
 """The system UUID and machine ID that a kubelet reports."""
 FAST = {"boot_seconds": 2, "stop_seconds": 1}
@@ -335,6 +336,16 @@ def check_powered_on_by_owner(cluster, _operation):
     expect_running_machine_to_stay_on(cluster, slot=WORKSTATION)
 
 
+def check_undrainable_for_owner(cluster, _operation):
+    """A control plane node that its owner powered on is neither drained nor reclaimed."""
+    labels = {"node-role.kubernetes.io/control-plane": ""}
+    cluster.client.create_json(CoreNode, {"metadata": {"name": "node-m", "labels": labels}}, None)
+    cluster.add_machine(on=True, **FAST, slot=WORKSTATION)
+    cluster.run(cluster.settings.never_used_wait + 10)
+    assert cluster.condition(cluster.slot(), "Protected")
+    assert not cluster.client.list(NodeReclaim, NAMESPACE).items
+
+
 def check_kept_on(cluster, _operation):
     """A server that was powered on manually is not shut down if its pool sets `manualPowerOn.keepFor`."""
     cluster.apply_group(manualPowerOn={"keepFor": "2h"})
@@ -508,6 +519,7 @@ SCENARIOS = {
     shutdown_guards.still_requested: check_still_requested,
     shutdown_guards.adoptable: check_adoptable,
     shutdown_guards.never_used: check_never_used,
+    shutdown_guards.undrainable_for_owner: check_undrainable_for_owner,
     shutdown_guards.powered_on_by_owner: check_powered_on_by_owner,
     shutdown_guards.kept_on: check_kept_on,
     startup_guards.never_powers_on: check_never_powers_on,
@@ -522,9 +534,10 @@ SCENARIOS = {
 }
 
 OPERATIONS_AND_GUARDS = [
-    pytest.param(operation, guard, id=f"{operation}-{guard.__name__}")
-    for operation, name in GUARD_LISTS.items()
-    for guard in getattr(lists, name)
+    pytest.param(name, guard.check, id=f"{name}-{guard.check.__name__}")
+    for name, operation in OPERATIONS.items()
+    for guard in table.GUARDS
+    if operation in guard.operations
 ]
 
 
@@ -536,7 +549,7 @@ def run_scenario(scenario, operation):
 
 @pytest.mark.requirement("CHANGE-16")
 def test_every_guard_has_scenario():
-    assert set(SCENARIOS) == {*lists.STARTUP_GUARDS, *lists.SHUTDOWN_GUARDS}
+    assert set(SCENARIOS) == {guard.check for guard in table.GUARDS}
 
 
 @pytest.mark.exhaustive
@@ -551,8 +564,9 @@ def test_scenario_passes_with_all_guards(operation, guard):
 @pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
 def test_scenario_fails_without_its_guard(operation, guard, monkeypatch):
     scenario = SCENARIOS[guard]
-    name = GUARD_LISTS[operation]
-    monkeypatch.setattr(lists, name, tuple(other for other in getattr(lists, name) if other is not guard))
+    others = tuple(other for other in OPERATIONS.values() if other is not OPERATIONS[operation])
+    rows = tuple(replace(row, operations=others) if row.check is guard else row for row in table.GUARDS)
+    monkeypatch.setattr(table, "GUARDS", rows)
     with pytest.raises(AssertionError):
         run_scenario(scenario, operation)
 
@@ -567,11 +581,10 @@ def set_on_battery(cluster, value="true"):
     cluster.annotate(cluster.slot(), {"example.org/on-battery": value})
 
 
-@pytest.fixture(params=GUARD_LISTS)
+@pytest.fixture(params=OPERATIONS)
 def operation(request, monkeypatch):
     """Add the guard `on_battery` to the startup or the shutdown guards, and return which of the two."""
-    name = GUARD_LISTS[request.param]
-    monkeypatch.setattr(lists, name, (*getattr(lists, name), on_battery))
+    monkeypatch.setattr(table, "GUARDS", (*table.GUARDS, table.Guard(on_battery, (OPERATIONS[request.param],))))
     return request.param
 
 

@@ -21,8 +21,8 @@ from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.slot import dry_run, operations, pending_shutdown
 from homelab_autoscaler.lifecycle import annotation_repair, fsm, monitor, pause, snapshot
 from homelab_autoscaler.lifecycle.guards import common as common_guards
-from homelab_autoscaler.lifecycle.guards import lists
 from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
+from homelab_autoscaler.lifecycle.guards import table as guard_table
 from homelab_autoscaler.lifecycle.jobs import client as jobs
 from homelab_autoscaler.lifecycle.jobs import unsuspend, watch
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
@@ -120,8 +120,19 @@ def _without(entries, removed):
 
 
 def remove_from(module, name, entry):
-    """Return a mutation that removes an entry from one of the module's lists of guards or steps."""
+    """Return a mutation that removes an entry from one of the module's lists of steps."""
     return lambda patch: patch.setattr(module, name, _without(getattr(module, name), entry))
+
+
+def change_guard(check, **columns):
+    """Return a mutation that changes columns in the row of a guard."""
+
+    def apply(patch):
+        assert any(row.check is check for row in guard_table.GUARDS)
+        rows = (replace(row, **columns) if row.check is check else row for row in guard_table.GUARDS)
+        patch.setattr(guard_table, "GUARDS", tuple(rows))
+
+    return apply
 
 
 def _remove_power_step(step):
@@ -152,20 +163,19 @@ def _always_requeue(ctx):
 def _ignore_reclaim_in_decisions(patch):
     """Ignore a reclaim in the decision table and in the guards."""
     _override_input(reclaimed=False)(patch)
-    for name in ("STARTUP_GUARDS", "SHUTDOWN_GUARDS"):
-        remove_from(lists, name, common_guards.reclaimed)(patch)
+    change_guard(common_guards.reclaimed, operations=())(patch)
 
 
 def _forget_that_machine_was_running(patch):
     """Let the claim time out, and remove the guard that keeps the machine on after that."""
     patch.setattr(pause, "_may_have_been_powered_on", lambda *_: True)
-    remove_from(lists, "SHUTDOWN_GUARDS", shutdown_guards.claim_failed_while_running)(patch)
+    change_guard(shutdown_guards.claim_failed_while_running, operations=())(patch)
 
 
 def _ignore_claim_uid_in_uncached_check(patch):
     def first_blocker(inputs):
         claim = inputs.snapshot.owning_claim
-        return lists.first_blocker(replace(inputs, claim_uid=claim.uid if claim else ""))
+        return guard_table.first_blocker(replace(inputs, claim_uid=claim.uid if claim else ""))
 
     patch.setattr(unsuspend, "first_blocker", first_blocker)
 
@@ -349,7 +359,7 @@ MUTATIONS = {
         expected_violation="PodDisruptionBudget",
     ),
     "a machine that is requested again is handed over": Mutation(
-        remove_from(lists, "SHUTDOWN_GUARDS", shutdown_guards.still_requested),
+        change_guard(shutdown_guards.still_requested, operations=()),
         SCHEDULED,
         intents=2,
         faults=0,

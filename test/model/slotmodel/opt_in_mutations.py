@@ -6,11 +6,11 @@ from homelab_autoscaler.controllers.claim import active
 from homelab_autoscaler.controllers.demand import idle
 from homelab_autoscaler.controllers.slot import maintenance, next_claim
 from homelab_autoscaler.demand import idle as idle_plan
-from homelab_autoscaler.lifecycle.guards import lists
 from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
 from homelab_autoscaler.lifecycle.guards import startup as startup_guards
+from homelab_autoscaler.lifecycle.guards.table import WhenShed
 from homelab_autoscaler.maintenance import plan
-from slotmodel.mutations import Mutation, override, remove_from
+from slotmodel.mutations import Mutation, change_guard, override
 
 # The names of initial states. They are lookup keys for `scenarios.start` and must match scenarios.py exactly.
 OFF_WITH_UPS = "a new manual claim with a UPS"
@@ -23,14 +23,14 @@ OVERDUE = "an overdue machine with a UPS"
 
 OPT_IN_MUTATIONS = {
     "no machine is started on battery": Mutation(
-        remove_from(lists, "STARTUP_GUARDS", startup_guards.power_cut),
+        change_guard(startup_guards.power_cut, operations=()),
         OFF_WITH_UPS,
         intents=1,
         faults=0,
         expected_violation="during a power cut",
     ),
     "no machine is powered off once mains power is back": Mutation(
-        remove_from(lists, "SHUTDOWN_GUARDS", shutdown_guards.recovering),
+        change_guard(shutdown_guards.recovering, operations=()),
         SCHEDULED_LOW_BATTERY,
         intents=1,
         faults=0,
@@ -44,7 +44,7 @@ OPT_IN_MUTATIONS = {
         expected_violation="although the pool is shed",
     ),
     "a machine that its owner powered on is not shed": Mutation(
-        remove_from(lists, "KEEP_CLAIM_WHEN_SHED", shutdown_guards.powered_on_by_owner),
+        change_guard(shutdown_guards.powered_on_by_owner, when_shed=WhenShed.APPLIES),
         OWNER_WITH_UPS,
         intents=1,
         faults=0,

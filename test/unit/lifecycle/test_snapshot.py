@@ -12,7 +12,7 @@ from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards.lists import first_blocker
+from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import recorded_job_names
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.monitor import needs_monitor

@@ -1,0 +1,108 @@
+"""The table of all guards, and the pure functions that evaluate it. The first guard that blocks decides."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from enum import Enum
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.lifecycle.guards import common, shutdown, startup
+from homelab_autoscaler.lifecycle.guards.base import Alternative, Blocked, GuardInput
+from homelab_autoscaler.phase import Operation
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+
+class WhenShed(Enum):
+    """What a guard does from UPS shedding until the pool resumes."""
+
+    APPLIES = "applies"
+    SKIPPED = "skipped"
+    """The guard does not apply, because the machine would lose power anyway."""
+    KEEPS_CLAIM = "keeps the claim"
+    """The guard applies. A machine that it keeps on also keeps its claim, which shedding would otherwise release."""
+
+
+@dataclass(frozen=True, slots=True)
+class Guard:
+    """One row of `GUARDS`.
+
+    Attributes:
+        check: Returns why the operation may not proceed, or None. It has no side effects.
+        operations: The operations that the guard applies to.
+        when_shed: What the guard does while the pool is shed.
+        stops_unsuspended_job: False if the guard only decides when an operation begins.
+        alternative: What the slot controller does instead of the shutdown while this guard decides.
+    """
+
+    check: Callable[[GuardInput], Blocked | None]
+    operations: tuple[Operation, ...]
+    when_shed: WhenShed = WhenShed.APPLIES
+    stops_unsuspended_job: bool = True
+    alternative: Alternative | None = None
+
+
+STARTUP, SHUTDOWN = (Operation.START_NODE,), (Operation.SHUTDOWN_NODE,)
+BOTH = STARTUP + SHUTDOWN
+SKIPPED, KEEPS_CLAIM = WhenShed.SKIPPED, WhenShed.KEEPS_CLAIM
+
+GUARDS: Final = (
+    Guard(common.reclaimed, BOTH, when_shed=KEEPS_CLAIM),
+    Guard(common.invalid_slot, BOTH, when_shed=KEEPS_CLAIM),
+    Guard(common.previous_controller, BOTH, when_shed=KEEPS_CLAIM),
+    Guard(common.no_longer_requested, BOTH),
+    Guard(startup.claim_expired, STARTUP),
+    Guard(startup.never_powers_on, STARTUP),
+    Guard(shutdown.still_requested, SHUTDOWN, alternative=Alternative.HAND_OVER),
+    Guard(common.frozen, BOTH, when_shed=KEEPS_CLAIM),
+    Guard(common.ups_unread, BOTH, stops_unsuspended_job=False),
+    Guard(startup.already_running, STARTUP),
+    Guard(startup.power_cut, STARTUP),
+    Guard(startup.claim_not_admitted, STARTUP, stops_unsuspended_job=False),
+    Guard(startup.schedule_closed, STARTUP),
+    Guard(startup.node_renamed, STARTUP),
+    Guard(shutdown.kept_on, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.KEEP_ON),
+    Guard(shutdown.adoptable, SHUTDOWN, when_shed=SKIPPED, alternative=Alternative.ADOPT),
+    Guard(shutdown.never_used, SHUTDOWN, when_shed=SKIPPED),
+    Guard(shutdown.undrainable_for_owner, SHUTDOWN, when_shed=KEEPS_CLAIM),
+    Guard(shutdown.powered_on_by_owner, SHUTDOWN, when_shed=KEEPS_CLAIM, alternative=Alternative.LEAVE_TO_OWNER),
+    Guard(shutdown.recovering, SHUTDOWN),
+    Guard(shutdown.claim_failed_while_running, SHUTDOWN, when_shed=SKIPPED),
+    Guard(shutdown.mass_failure, SHUTDOWN, when_shed=SKIPPED),
+    Guard(shutdown.return_grace, SHUTDOWN, when_shed=SKIPPED),
+    Guard(common.api_denied, BOTH),
+    Guard(shutdown.never_booted, SHUTDOWN),
+    Guard(shutdown.wrong_machine, SHUTDOWN, when_shed=KEEPS_CLAIM),
+    Guard(common.shared_device, BOTH, when_shed=KEEPS_CLAIM),
+    Guard(shutdown.protected_node, SHUTDOWN, when_shed=KEEPS_CLAIM),
+    Guard(shutdown.flapping, SHUTDOWN, when_shed=SKIPPED),
+    Guard(shutdown.attempts_exhausted, SHUTDOWN, when_shed=SKIPPED),
+    Guard(common.locked, BOTH, stops_unsuspended_job=False),
+    Guard(startup.startup_throttled, STARTUP, stops_unsuspended_job=False),
+    Guard(common.device_cooling_down, BOTH, stops_unsuspended_job=False),
+)
+
+
+def first_blocker(inputs: GuardInput) -> Blocked | None:
+    """Return the result of the first guard that blocks the operation, or None if it may proceed."""
+    return next(all_blockers(inputs), None)
+
+
+def all_blockers(inputs: GuardInput, *, assume_due: bool = False) -> Iterator[Blocked]:
+    """Yield the result of each guard that blocks. `assume_due` is for predictions of an operation that is not due."""
+    is_unsuspended = inputs.job is not None and not inputs.job.suspended
+    for guard in GUARDS:
+        is_skipped = (
+            inputs.operation not in guard.operations
+            or (is_unsuspended and not guard.stops_unsuspended_job)
+            or (guard.when_shed is SKIPPED and inputs.snapshot.is_shed)
+            or (assume_due and guard.check is common.no_longer_requested)
+        )
+        if not is_skipped and (blocked := guard.check(inputs)):
+            yield replace(blocked, alternative=guard.alternative)
+
+
+def keeps_claim_when_shed(inputs: GuardInput) -> bool:
+    """Return whether a guard keeps the machine on, with its claim, although its pool is shed."""
+    return any(guard.check(inputs) for guard in GUARDS if guard.when_shed is KEEPS_CLAIM)
