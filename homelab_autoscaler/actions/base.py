@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
     from datetime import datetime, tzinfo
@@ -45,8 +46,8 @@ class Actor:
         return f"{reason} (by {self.recorded_name})" if reason else f"by {self.recorded_name}"
 
     def format_time(self, timestamp: datetime) -> str:
-        """Format a time like `Wed 04 Mar 18:00 CET`."""
-        return f"{timestamp.astimezone(self.zone):%a %d %b %H:%M %Z}"
+        """Format a time like `Wed 04 Mar 18:00 CET`, or as RFC 3339 if the actor has a `zone`."""
+        return format_in_zone(timestamp, self.zone) if self.zone else f"{timestamp.astimezone():%a %d %b %H:%M %Z}"
 
 
 @dataclass(slots=True)

@@ -6,7 +6,11 @@ class ActionError(Exception):
 
 
 class InvalidInputError(ActionError):
-    """A value that the user entered is invalid, so nothing was changed."""
+    """A value that the user entered is invalid, so nothing was changed. `field` is the flag or field, or ""."""
+
+    def __init__(self, field: str, problem: str) -> None:
+        super().__init__(f"{field}: {problem}" if field else problem)
+        self.field = field
 
 
 class ClosedWindowError(ActionError):

@@ -50,9 +50,9 @@ def parse_extension(field: str, text: str) -> timedelta:
     try:
         length = parse_duration(text)
     except ValueError as error:
-        raise InvalidInputError(f"{field}: {error}") from error
+        raise InvalidInputError(field, str(error)) from error
     if not timedelta(minutes=1) <= length <= SEARCH_HORIZON:
-        raise InvalidInputError(f'{field}: "{text}" must be between 1 minute and {SEARCH_HORIZON.days} days')
+        raise InvalidInputError(field, f'"{text}" must be between 1 minute and {SEARCH_HORIZON.days} days')
     return length
 
 

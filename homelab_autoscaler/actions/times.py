@@ -32,16 +32,15 @@ def parse_future_time(
     parsed = _parse_time(text.strip(), now, zone)
     if parsed is None:
         raise InvalidInputError(
-            f'{field}: "{text}" is not a valid time. Use a time of day (18:00), a duration with the unit s, m or h '
-            "(90m), or a timestamp (2026-03-04T18:00:00+01:00)."
+            field,
+            f'"{text}" is not a valid time. Use a time of day (18:00), a duration with the unit s, m or h '
+            '(90m), or a timestamp ("2026-03-04T18:00:00+01:00").',
         )
     parsed = parsed.replace(microsecond=0)
     if parsed <= now:
-        raise InvalidInputError(f"{field}: {text} is in the past. Use a later time.")
+        raise InvalidInputError(field, f"{text} is in the past. Use a later time.")
     if parsed > now + max_ahead:
-        raise InvalidInputError(
-            f"{field}: {text} is more than {max_ahead.days} days in the future. Use an earlier time."
-        )
+        raise InvalidInputError(field, f"{text} is more than {max_ahead.days} days in the future. Use an earlier time.")
     return parsed
 
 

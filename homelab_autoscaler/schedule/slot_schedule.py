@@ -17,7 +17,7 @@ from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT, effective_schedule
 from homelab_autoscaler.schedule.grace import skip_until
-from homelab_autoscaler.schedule.window import format_window_time
+from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -98,7 +98,7 @@ class SlotSchedules:
                 if schedule.spec.schedule.is_reference
                 else summary
             )
-        return f"{summary} until {format_window_time(state.change.at, state.calendar.zone)}"
+        return f"{summary} until {format_in_zone(state.change.at, state.calendar.zone)}"
 
     def requires_machine(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
         """Return whether the schedule has mode Always and its window is open, even if the slot is already claimed."""
@@ -262,9 +262,7 @@ def describe_schedule_provider(schedule: ScheduledMachine) -> str:
 def _skip_message(schedule: ScheduledMachine, state: ScheduleState) -> str:
     if not state.in_effect or state.calendar is None or state.override is None or state.override.open:
         return ""
-    return (
-        f'schedule "{schedule.name}" is skipped until {format_window_time(state.override.until, state.calendar.zone)}'
-    )
+    return f'schedule "{schedule.name}" is skipped until {format_in_zone(state.override.until, state.calendar.zone)}'
 
 
 def _closed_message(schedule: ScheduledMachine, state: ScheduleState) -> str:
@@ -279,9 +277,7 @@ def _closed_message(schedule: ScheduledMachine, state: ScheduleState) -> str:
     if state.calendar is None or (schedule.spec.schedule.is_reference and opens_at is None):
         return f"{name} is closed while {describe_schedule_provider(schedule)}"
     outlook = (
-        f"the next window opens {format_window_time(opens_at, state.calendar.zone)}"
-        if opens_at
-        else "no upcoming window"
+        f"the next window opens {format_in_zone(opens_at, state.calendar.zone)}" if opens_at else "no upcoming window"
     )
     if state.exception is not None:  # An entry of `spec.schedule.exceptions`, such as a holiday.
         reason = f" ({sanitize_message(state.exception.reason)})" if state.exception.reason else ""

@@ -22,7 +22,7 @@ from homelab_api.fivespot.v1beta1 import (
 from homelab_autoscaler.reclaim.auto_return import field_disabled_by_reclaim, needs_explicit_return, reenable_command
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.schedule.table import ScheduleAction
-from homelab_autoscaler.schedule.window import format_window_time
+from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -194,7 +194,7 @@ def _scheduled_outside_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Con
     template = "the machine stays until {} answers" if keeps_machine else "opens when {} is active"
     text = _provider_text(snapshot, template) or "no upcoming window"
     if schedule.opens_at is not None:
-        text = f"opens {format_window_time(schedule.opens_at, zone)}"
+        text = f"opens {format_in_zone(schedule.opens_at, zone)}"
     if schedule.exception is None:
         return _scheduled(False, MachineReason.OUTSIDE_WINDOW, text)
     detail = f" ({sanitize_message(schedule.exception.reason)})" if schedule.exception.reason else ""
@@ -206,12 +206,12 @@ def _scheduled_in_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Conditio
     closing = schedule.change
     text = _provider_text(snapshot, "closes when {} is inactive") or "open with no end time"
     if closing is not None:
-        text = f"closes {format_window_time(closing.at, zone)}"
+        text = f"closes {format_in_zone(closing.at, zone)}"
     skip_until = snapshot.timestamps.skip_until
     if skip_until is not None and action is ScheduleAction.WAIT:
         # The claim was deliberately ended during this window, so the schedule does not request the machine again yet.
         earlier = " or with the next window" if snapshot.answer is not None else ""
-        text = f"resumes {format_window_time(skip_until, zone)}{earlier}, because its claim was deleted"
+        text = f"resumes {format_in_zone(skip_until, zone)}{earlier}, because its claim was deleted"
         return _scheduled(False, MachineReason.CLAIM_RELEASED, text)
     if action is ScheduleAction.STAY_RECLAIMED:
         return _scheduled(False, MachineReason.EMERGENCY_RECLAIM, f"{text}; the machine is reclaimed")
@@ -296,7 +296,7 @@ def _shutdown_message(snapshot: ScheduleSnapshot, machine_text: str) -> str:
     calendar, grace_end = snapshot.schedule.calendar, snapshot.timestamps.grace_ends_at
     if snapshot.in_grace_period and grace_end is not None and calendar is not None:
         return (
-            f"removing the machine after the grace period, which ends {format_window_time(grace_end, calendar.zone)}; "
+            f"removing the machine after the grace period, which ends {format_in_zone(grace_end, calendar.zone)}; "
             f"{machine_text}"
         )
     return f"removing the machine: {machine_text}"

@@ -309,8 +309,3 @@ def _to_local(calendar: Calendar, when: datetime) -> datetime:
 
 def _naive(when: datetime) -> datetime:
     return when.replace(tzinfo=None)
-
-
-def format_window_time(when: datetime, zone: ZoneInfo) -> str:
-    """Format a time as `Thu 24 Dec 18:00 CET`. The zone abbreviation shows whether daylight saving time applies."""
-    return f"{when.astimezone(zone):%a %-d %b %H:%M %Z}"

@@ -86,3 +86,8 @@ def _bisect(tz: ZoneInfo, low: datetime, high: datetime, old_offset: timedelta) 
 def to_utc_second(timestamp: datetime) -> datetime:
     """Convert a time to UTC and round it down to a whole second."""
     return timestamp.astimezone(UTC).replace(microsecond=0)
+
+
+def format_in_zone(when: datetime, zone: tzinfo = UTC) -> str:
+    """Format a time for a message, like `2026-12-24T18:00:00+01:00`. The web UI converts such RFC 3339 timestamps."""
+    return when.astimezone(zone).isoformat(timespec="seconds").replace("+00:00", "Z")

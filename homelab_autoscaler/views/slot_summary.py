@@ -26,6 +26,7 @@ from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
+from homelab_autoscaler.util.time_zones import format_in_zone
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.maintenance import maintenance_report
@@ -118,7 +119,7 @@ def summarize_slot(
     shed_note = "its shed claim is created again when the pool resumes" if shed else ""
     backoff_until = max(backoff_ends(slot, machine.at).values(), default=None)
     backoff_note = (
-        f"some pods cannot wake it until {_format_time(backoff_until)}" if backoff_until and not claim else ""
+        f"some pods cannot wake it until {format_in_zone(backoff_until)}" if backoff_until and not claim else ""
     )
     notes = (reason, shed_note, backoff_note, _idle_note(idle), _maintenance_note(maintenance))
     return SlotSummary(
@@ -143,7 +144,7 @@ def _idle_note(idle: IdleReport | None) -> str:
     if idle is None:
         return ""
     if idle.release_at:
-        return f"idle, released {_format_time(idle.release_at)}"
+        return f"idle, released {format_in_zone(idle.release_at)}"
     first = (idle.kept_on_by or "").partition(". ")[0]  # `explain` shows the fix and the other pods.
     return first[:1].lower() + first[1:]
 
@@ -152,14 +153,10 @@ def _maintenance_note(maintenance: MaintenanceReport | None) -> str:
     if maintenance is None:
         return ""
     if maintenance.extended_until:
-        return f"the cordon extends the maintenance wake, at most until {_format_time(maintenance.extended_until)}"
+        return f"the cordon extends the maintenance wake, at most until {format_in_zone(maintenance.extended_until)}"
     if maintenance.next_at:
-        return f"next maintenance wake {_format_time(maintenance.next_at)}"
+        return f"next maintenance wake {format_in_zone(maintenance.next_at)}"
     return "a maintenance wake is due" if maintenance.due else ""
-
-
-def _format_time(at: datetime) -> str:
-    return f"{at:%a %d %b %H:%M} UTC"
 
 
 def _describe_power(machine: MachineObjects) -> str:
@@ -205,7 +202,7 @@ def _blocking_reason(machine: MachineObjects) -> str:
             continue
         freeze = find_active_freeze(machine.group, machine.at) if condition.reason == FreezeCause.FROZEN else None
         if freeze and freeze.until:  # The details are the same for all rows, and are shown with the pool.
-            return f"{condition_type}: pool {slot.group} is frozen until {_format_time(freeze.until)}"
+            return f"{condition_type}: pool {slot.group} is frozen until {format_in_zone(freeze.until)}"
         return f"{condition_type}: {condition.message or condition.reason}"
     # The API server may reject the condition of a slot that cannot be parsed.
     return slot.spec.unsupported_reason and f"{SlotCondition.INVALID_SLOT}: {slot.spec.unsupported_reason}"
@@ -252,7 +249,7 @@ def _describe_request(machine: MachineObjects) -> str:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         request = "powered on after a power test" if is_restored else "adopted while running"
     expires_at = claim.spec.expires_at
-    return f"{request} until {_format_time(expires_at)}" if expires_at else request
+    return f"{request} until {format_in_zone(expires_at)}" if expires_at else request
 
 
 def _format_pod_count(count: int | None) -> str:

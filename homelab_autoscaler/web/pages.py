@@ -31,7 +31,7 @@ from homelab_autoscaler.web.visibility import VisibleData, visible_data, visible
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from datetime import datetime, tzinfo
+    from datetime import datetime
 
     from aiohttp import web
     from markupsafe import Markup
@@ -39,7 +39,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.views.detail import MachineDetailReader
     from homelab_autoscaler.views.models import MachineReport, PoolReport
-    from homelab_autoscaler.views.snapshot import PoolSnapshot
     from homelab_autoscaler.web.auth import User
     from homelab_autoscaler.web.events import RecentEvent
     from homelab_autoscaler.web.source import DataSource
@@ -139,7 +138,6 @@ class OverviewPage:
     def _render(self) -> None:
         visible = visible_data(self._source, self._user)
         report = self._reporter.report(visible.snapshot)
-        zones = _schedule_zones(visible.snapshot, self._schedule_cache)
         data: dict[str, object] = {}
         fragments: dict[str, Markup] = {}
         changed: dict[str, Markup] = {}
@@ -148,7 +146,7 @@ class OverviewPage:
                 time.sleep(0)  # Release the GIL so that the controllers can run.
                 macro = element_id.partition("/")[0]
                 arguments = (*value, visible.snapshot.at) if isinstance(value, _Row) else (value,)
-                changed[element_id] = render(template, macro, *arguments, zones=zones)
+                changed[element_id] = render(template, macro, *arguments)
             data[element_id] = value
             fragments[element_id] = changed.get(element_id) or self._fragments[element_id]
         layout = _row_ids_by_header(report)
@@ -213,11 +211,6 @@ class OverviewPage:
         return encode_event(
             "change", json.dumps({"instance": self._instance_id, "number": self._revision, "parts": fragments})
         )
-
-
-def _schedule_zones(snapshot: PoolSnapshot, schedule_cache: ScheduleStateCache) -> set[tzinfo]:
-    calendars = (schedule_cache.get(schedule, snapshot.at).calendar for schedule in snapshot.schedules)
-    return {calendar.zone for calendar in calendars if calendar}
 
 
 def _row_ids_by_header(report: PoolReport) -> dict[str, list[str]]:
@@ -311,8 +304,7 @@ class MachinePages:
             cached = self._rendered.get((user.key, machine.key))
             if cached is None or cached.version != version:
                 detail = self._details.read(machine, snapshot)
-                zones = _schedule_zones(snapshot, self._schedule_cache)
-                html = render("machine", "page", detail, events, data_status, snapshot.at, menu, zones=zones)
+                html = render("machine", "page", detail, events, data_status, snapshot.at, menu)
                 cached = _CachedPage(version, html.encode())
                 self._rendered.put((user.key, machine.key), cached)
         return Page(name, cached.html)

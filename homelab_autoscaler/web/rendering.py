@@ -6,7 +6,6 @@ now. A span is one period that the machine spent in one status.
 
 from __future__ import annotations
 
-from contextvars import ContextVar
 from dataclasses import replace
 from datetime import timedelta
 from functools import cache
@@ -24,8 +23,8 @@ from homelab_autoscaler.web.messages import format_utc, message_html, time_eleme
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_OUT
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
-    from datetime import datetime, tzinfo
+    from collections.abc import Iterable
+    from datetime import datetime
 
     from homelab_autoscaler.views.models import Span
 
@@ -48,13 +47,10 @@ _DRAWN_ON_TOP: Final = (
 )
 _DRAWING_ORDER: Final = (*(status for status in DisplayStatus if status not in _DRAWN_ON_TOP), *_DRAWN_ON_TOP)
 """From bottom to top. Short spans are widened and overlap their neighbors, so the short statuses go on top."""
-_schedule_zones: ContextVar[Collection[tzinfo]] = ContextVar("schedule_zones")
-"""Passes the `zones` of the current `render` call to the `message` filter, through all nested macros."""
 
 
-def render(template: str, macro: str, *values: object, zones: Collection[tzinfo] = ()) -> Markup:
-    """Render a macro of `templates/<template>.html` with `values` as its arguments. See `message_html` for `zones`."""
-    _schedule_zones.set(zones)
+def render(template: str, macro: str, *values: object) -> Markup:
+    """Render a macro of `templates/<template>.html` with `values` as its arguments."""
     html: Markup = getattr(_environment().get_template(f"{template}.html").module, macro)(*values)
     return html
 
@@ -105,7 +101,7 @@ def _time_element(at: datetime | None, style: str = "relative") -> Markup:
 
 
 def _message(text: str | None) -> Markup:
-    return message_html(text or "", _schedule_zones.get())
+    return message_html(text or "")
 
 
 class _Extent(NamedTuple):

@@ -21,10 +21,11 @@ _ASK_FOR_ACCESS: Final = "Ask an administrator to bind the ClusterRole homelab-a
 
 
 class RequestError(Exception):
-    """A request was rejected. The message tells the user why, and `status` is the HTTP status code."""
+    """A request was rejected with the HTTP code `status`. The message tells why. `field` names an invalid input."""
 
-    def __init__(self, status: HTTPStatus, message: str) -> None:
+    def __init__(self, status: HTTPStatus, message: str, field: str = "") -> None:
         super().__init__(message)
+        self.field = field
         self.status = status
 
 

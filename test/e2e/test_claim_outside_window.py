@@ -23,9 +23,7 @@ def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandb
     }
     lab.apply(office)
 
-    closed = (
-        f'schedule "office" is outside its window; the next window opens {opens:%a} {opens.day} {opens:%b} 09:00 UTC'
-    )
+    closed = f'schedule "office" is outside its window; the next window opens {opens:%Y-%m-%d}T09:00:00Z'
     rejected = lab.cli("claim", "rack-1", check=False)
     assert rejected.returncode == 1
     assert f"cannot claim rack-1: {closed}. Use --force to claim it anyway." in rejected.stderr

@@ -54,8 +54,8 @@ from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.status import build_schedule_status
 from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.schedule.validation import validate_reference
-from homelab_autoscaler.schedule.window import format_window_time
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
+from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -233,7 +233,7 @@ class ScheduledMachineReconciler:
             snapshot.machine,
             "Normal",
             MachineReason.WINDOW_CLOSING,
-            f"the window closes {format_window_time(closing.at, calendar.zone)}",
+            f"the window closes {format_in_zone(closing.at, calendar.zone)}",
             dedupe=(str(closing.at),),
             dedupe_window=_CLOSING_NOTICE.seconds,
         )

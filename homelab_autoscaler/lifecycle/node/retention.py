@@ -191,7 +191,7 @@ class NodeRetention:
 def _stored_finding(slot: Node) -> LocalStorage | None:
     """Return the slot's stored finding. `kubectl replace` removes the annotation, but not the `NodeKept` condition."""
     reported = (
-        LocalStorage(StorageReason.DRIVER, sanitize_message(entry.message.removeprefix(_KEPT), _MAX_DETAIL_LENGTH))
+        LocalStorage(StorageReason.DRIVER, "the node uses a node-local storage driver")
         for entry in slot.status.conditions
         if (entry.type, entry.reason) == (SlotCondition.NODE_KEPT, StorageReason.DRIVER)
     )

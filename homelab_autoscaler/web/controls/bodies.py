@@ -51,7 +51,7 @@ class ActionBody(BaseModel):
         try:
             return cls.model_validate(values)
         except ValidationError as error:
-            raise InvalidInputError(cls._describe(error.errors()[0])) from None
+            raise cls._input_error(error.errors()[0]) from None
 
     @classmethod
     def field_names(cls) -> list[str]:
@@ -59,17 +59,19 @@ class ActionBody(BaseModel):
         return [field.alias or name for name, field in cls.model_fields.items()]
 
     @classmethod
-    def _describe(cls, error: Any) -> str:
+    def _input_error(cls, error: Any) -> InvalidInputError:
         value = abbreviate(repr(error["input"]))
         if not error["loc"]:
-            return f"the body {value} is not a JSON object. Send {{}} for an action without fields."
+            return InvalidInputError(
+                "", f"the body {value} is not a JSON object. Send {{}} for an action without fields."
+            )
         field = sanitize_message(abbreviate(str(error["loc"][0])))
         problems = {
             "extra_forbidden": f"unknown field. Remove it, or use one of these: {', '.join(cls.field_names())}",
             "missing": 'this field is required. Use a duration, such as "90m"',
             "string_pattern_mismatch": f"{value} contains a control character. Use one line of text",
         }
-        return f"{field}: {problems.get(error['type'], f'{value} is invalid. ' + error['msg'])}."
+        return InvalidInputError(field, problems.get(error["type"], f"{value} is invalid. {error['msg']}") + ".")
 
     @property
     def zone(self) -> ZoneInfo | None:
@@ -77,7 +79,7 @@ class ActionBody(BaseModel):
         try:
             return None if self.time_zone is None else load_zone(self.time_zone)
         except ValueError as error:
-            raise InvalidInputError(f"timeZone: {error}.") from None
+            raise InvalidInputError("timeZone", f"{error}.") from None
 
 
 class _TimedBody(ActionBody):
@@ -89,7 +91,7 @@ class _TimedBody(ActionBody):
     def end(self, now: datetime, max_ahead: timedelta) -> datetime | None:
         """Return the time that `for` or `until` sets, or None without them. Raises InvalidInputError."""
         if self.duration is not None and self.until is not None:
-            raise InvalidInputError("until: cannot be combined with `for`. Remove one of them.")
+            raise InvalidInputError("until", "cannot be combined with `for`. Remove one of them.")
         if self.until is not None:
             return parse_future_time("until", self._with_offset(self.until.strip()), now, max_ahead, self.zone)
         if self.duration is None:
@@ -97,7 +99,7 @@ class _TimedBody(ActionBody):
         try:
             parse_duration(self.duration)
         except ValueError as error:
-            raise InvalidInputError(f"for: {error}") from None
+            raise InvalidInputError("for", str(error)) from None
         return parse_future_time("for", self.duration, now, max_ahead)
 
     def _with_offset(self, text: str) -> str:
@@ -106,14 +108,14 @@ class _TimedBody(ActionBody):
         if local_time is None:
             return text
         if zone is None:
-            raise InvalidInputError(f'until: "{text}" has no time zone. Add a UTC offset, or set `timeZone`.')
+            raise InvalidInputError("until", f'"{text}" has no time zone. Add a UTC offset, or set `timeZone`.')
         try:
             local = datetime.fromisoformat(text).replace(tzinfo=zone, fold=1)
             exists = local.astimezone(UTC).astimezone(zone) == local
         except (ValueError, OverflowError):
             return text  # A time of day, or an invalid date that the caller reports.
         if not exists:
-            raise InvalidInputError(f"until: {text} is skipped by daylight saving time in {zone}. Use another time.")
+            raise InvalidInputError("until", f"{text} is skipped by daylight saving time in {zone}. Use another time.")
         return local.isoformat()
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from datetime import UTC, timedelta
+from datetime import timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
@@ -27,7 +27,7 @@ _SUGGESTED_DURATION: Final = timedelta(hours=2)
 
 async def show_form(runner: ActionRunner, call: ActionCall, request: web.Request) -> Page:
     """Return the page that asks for the action's fields, and for confirmation. Raises RequestError."""
-    return await asyncio.to_thread(_form_page, runner, call, request, {}, "")
+    return await asyncio.to_thread(_form_page, runner, call, request, {}, None)
 
 
 async def submit_form(runner: ActionRunner, call: ActionCall, request: web.Request) -> Page | web.Response:
@@ -38,13 +38,12 @@ async def submit_form(runner: ActionRunner, call: ActionCall, request: web.Reque
     """
     sent = {key: str(value) for key, value in (*request.query.items(), *(await request.post()).items())}
     try:
-        # The page converts the times in the notice from UTC, as it does for all other messages.
-        outcome = await asyncio.to_thread(runner.perform, call._replace(message_zone=UTC), _request_body(sent))
+        outcome = await asyncio.to_thread(runner.perform, call, _request_body(sent))
         text = sentence(outcome.summary) or " ".join(map(sentence, outcome.messages))
         notice = Notice(text, " ".join(map(sentence, outcome.warnings)))
     except RequestError as error:
         if error.status is HTTPStatus.UNPROCESSABLE_ENTITY:
-            return await asyncio.to_thread(_form_page, runner, call, request, sent, str(error))
+            return await asyncio.to_thread(_form_page, runner, call, request, sent, error)
         if error.status is not HTTPStatus.CONFLICT:
             raise
         notice = Notice(str(error), is_error=True)
@@ -65,7 +64,9 @@ def _back_url(call: ActionCall, request: web.Request) -> str:
     return machine_url(call.namespace, back) if back else DASHBOARD
 
 
-def _form_page(runner: ActionRunner, call: ActionCall, request: web.Request, sent: dict[str, str], error: str) -> Page:
+def _form_page(
+    runner: ActionRunner, call: ActionCall, request: web.Request, sent: dict[str, str], error: RequestError | None
+) -> Page:
     preview = runner.preview(call)
     target, control = preview.target, call.control
     zone = sent["timeZone"] if sent.get("timeZone") in zone_names() else target.zone
@@ -78,7 +79,8 @@ def _form_page(runner: ActionRunner, call: ActionCall, request: web.Request, sen
         "zone": zone,
         "suggested_end": (target.at + _SUGGESTED_DURATION).astimezone(zone_or_utc(zone)),
         "max_reason_length": MAX_REASON_LENGTH,
-        "error": error,
+        "error": str(error or ""),
+        "invalid_field": error and error.field,
     }
     status = HTTPStatus.UNPROCESSABLE_ENTITY if error else HTTPStatus.OK
     title = f"{'Error: ' if error else ''}{preview.offer.label}: {call.name}"

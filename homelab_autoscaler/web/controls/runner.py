@@ -25,8 +25,6 @@ from homelab_autoscaler.web.controls.table import Control, NotOffered, Offer
 from homelab_autoscaler.web.visibility import RequestError, not_found, visible_namespace
 
 if TYPE_CHECKING:
-    from datetime import tzinfo
-
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.web.auth import User
     from homelab_autoscaler.web.controls.targets import Target
@@ -48,13 +46,12 @@ _FAILURES: Final = (RequestError, ActionError, ApiError, DeadlineExceededError)
 
 
 class ActionCall(NamedTuple):
-    """A user's request for an action on a named object. `message_zone` overrides the time zone of its messages."""
+    """A user's request for an action on a named object."""
 
     user: User
     control: Control[Any, Any]
     namespace: str
     name: str
-    message_zone: tzinfo | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +125,7 @@ class ActionRunner:
                 "Check its current state, and try again."
             )
         _require_offer(call, target)
-        with user.actor(call.message_zone or body.zone or zone_or_utc(target.zone)) as actor:
+        with user.actor(body.zone or zone_or_utc(target.zone)) as actor:
             outcome = control.run(actor, user, target, body)
         results.put(key, _Result(outcome, clock.monotonic()))
         self._record(call, target, "; ".join(outcome.messages), is_rejected=False)
@@ -214,7 +211,7 @@ def _as_request_error(error: Exception) -> RequestError:
         case RequestError():
             return RequestError(error.status, text)
         case InvalidInputError():
-            return RequestError(HTTPStatus.UNPROCESSABLE_ENTITY, text)
+            return RequestError(HTTPStatus.UNPROCESSABLE_ENTITY, text, error.field)
         case ActionError():
             return RequestError(HTTPStatus.CONFLICT, sentence(text))
         case ForbiddenError() | InvalidError():

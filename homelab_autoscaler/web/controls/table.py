@@ -273,7 +273,7 @@ def _offer_freeze(pool: PoolTarget) -> Offer:
 def _freeze(actor: Actor, _: User, pool: PoolTarget, body: FreezeBody) -> Outcome:
     until = body.end(actor.clock.now(), MAX_FREEZE_DURATION)
     if until is None:
-        raise InvalidInputError('until: a freeze needs an end. Set `until`, or set `for` to a duration such as "2h".')
+        raise InvalidInputError("until", 'a freeze needs an end. Set `until`, or set `for` to a duration such as "2h".')
     return freezes.freeze(actor, pool.obj, until, body.reason)
 
 

@@ -584,7 +584,7 @@ def test_window_closes_event_is_emitted_once(active_workstation):
     cluster.run(5)
     reported = [entry for entry in cluster.reported if entry.reason == "WindowClosing"]
     assert [(entry.name, f"{entry.at:%H:%M}", entry.message) for entry in reported] == [
-        ("hours", "09:10", "the window closes Wed 4 Mar 09:20 UTC")
+        ("hours", "09:10", "the window closes 2026-03-04T09:20:00Z")
     ]
 
 
@@ -616,7 +616,7 @@ def test_exception_day_is_reported_only_during_skipped_window(cluster):
     for time in ("09:04", "09:06", "09:21"):
         cluster.advance_to(time)
         reported.append((condition_state(cluster)[1], cluster.scheduled_machine().status.message))
-    opens = "the schedule does not request the machine: opens Thu 5 Mar 09:05 UTC"
+    opens = "the schedule does not request the machine: opens 2026-03-05T09:05:00Z"
     assert reported == [
         ("OutsideWindow", opens),
         ("ExceptionDay", f"{opens}, after an exception (stocktaking)"),

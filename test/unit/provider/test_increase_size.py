@@ -364,7 +364,7 @@ def test_scheduled_slot_is_free_only_while_its_window_is_open(env, clock):
     (slot,) = env.slots(1)
     env.schedule(slot, opens="13:00", closes="14:30")
     assert (
-        'schedule "hours-of-lab-0" is outside its window; the next window opens Wed 4 Mar 13:00 UTC'
+        'schedule "hours-of-lab-0" is outside its window; the next window opens 2026-03-04T13:00:00Z'
         in increase_error(env, 1).message
     )
     assert env.pool.view("lab").max_size == 0
@@ -374,7 +374,7 @@ def test_scheduled_slot_is_free_only_while_its_window_is_open(env, clock):
     clock.step(90 * 60)
     env.pool.refresh()
     assert env.pool.view("lab").max_size == 0
-    assert "the next window opens Thu 5 Mar 13:00 UTC" in increase_error(env, 1).message
+    assert "the next window opens 2026-03-05T13:00:00Z" in increase_error(env, 1).message
 
 
 def test_creating_or_deleting_a_schedule_takes_effect_immediately(env):

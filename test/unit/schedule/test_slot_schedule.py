@@ -38,7 +38,7 @@ def test_slot_without_schedule_is_always_available(slot_schedule):
 def test_slot_is_available_only_while_window_is_open(slot_schedule):
     assert slot_schedule.find_closed([office()], TEN) is None
     closed = slot_schedule.find_closed([office()], NIGHT)
-    assert closed.message == 'schedule "office" is outside its window; the next window opens Thu 5 Mar 09:00 UTC'
+    assert closed.message == 'schedule "office" is outside its window; the next window opens 2026-03-05T09:00:00Z'
     assert closed.until == datetime(2026, 3, 5, 9, tzinfo=UTC)
     assert slot_schedule.next_change_at([office()], TEN) == TEN.replace(hour=18)
 
@@ -57,11 +57,11 @@ def test_slot_is_available_only_while_window_is_open(slot_schedule):
         ),
         (
             {"schedule": {"exceptions": [{"from": "2026-03-04", "reason": "stocktaking"}]}},
-            'schedule "office" has an exception for today (stocktaking); the next window opens Thu 5 Mar 09:00 UTC',
+            'schedule "office" has an exception for today (stocktaking); the next window opens 2026-03-05T09:00:00Z',
         ),
         (
             {"schedule": {"exceptions": [{"from": "2026-03-04", "reason": "a\x1b[2J\nb"}]}},
-            'schedule "office" has an exception for today (a [2J b); the next window opens Thu 5 Mar 09:00 UTC',
+            'schedule "office" has an exception for today (a [2J b); the next window opens 2026-03-05T09:00:00Z',
         ),
         (
             {"schedule": {"exceptions": [{"from": "2026-03-04", "to": "2999-01-01"}]}},
@@ -77,8 +77,8 @@ def test_slot_unavailable_during_window_reports_reason(slot_schedule, changes, t
 
 def test_open_window_requests_machine_unless_mode_is_on_demand(slot_schedule):
     always, on_demand = office(), office(name="other", mode="OnDemand")
-    assert slot_schedule.describe([always], TEN) == 'schedule "office" keeps the machine on until Wed 4 Mar 18:00 UTC'
-    assert slot_schedule.describe([on_demand], TEN) == 'schedule "other" allows claims until Wed 4 Mar 18:00 UTC'
+    assert slot_schedule.describe([always], TEN) == 'schedule "office" keeps the machine on until 2026-03-04T18:00:00Z'
+    assert slot_schedule.describe([on_demand], TEN) == 'schedule "other" allows claims until 2026-03-04T18:00:00Z'
     assert [slot_schedule.requires_machine([machine], TEN) for machine in (always, on_demand)] == [True, False]
     assert not slot_schedule.requires_machine([always], NIGHT)
 

@@ -20,7 +20,7 @@ STARTING = ObservedMachine(exists=True, conditions=(BOOTING,))
 STOPPING = ObservedMachine(exists=True, terminating=True, conditions=(BOOTING,))
 RECLAIMED = ObservedMachine(reclaimed=True)
 ABSENT = ObservedMachine()
-CLOSES, OPENS = "closes Wed 4 Mar 17:00 UTC", "opens Thu 5 Mar 09:00 UTC"
+CLOSES, OPENS = "closes 2026-03-04T17:00:00Z", "opens 2026-03-05T09:00:00Z"
 DISABLED, KILLED, INVALID_ZONE = {"enabled": False}, {"killSwitch": True}, {"timezone": "Berlin"}
 DELETED = {"deletionTimestamp": "2026-03-04T09:30:00Z"}
 BY_RECLAIM = {"annotations": {ANNOTATION_RECLAIM_DISABLED: "uid/time"}}
@@ -117,7 +117,7 @@ STATES = {
     "grace period": (
         {"time": "17:00", "observed": RUNNING},
         *("ShuttingDown GracePeriodActive", "False OutsideWindow", "True GracePeriodActive"),
-        "removing the machine after the grace period, which ends Wed 4 Mar 17:05 UTC; up",
+        "removing the machine after the grace period, which ends 2026-03-04T17:05:00Z; up",
     ),
     "no grace period": (
         {"time": "17:00", "observed": STARTING},
@@ -131,7 +131,7 @@ STATES = {
     "skipped": (
         {"skipUntil": at("17:00")},
         *("Inactive ScheduleInactive", "False ClaimReleased", "True ScheduleInactive"),
-        "the schedule does not request the machine: resumes Wed 4 Mar 17:00 UTC, because its claim was deleted",
+        "the schedule does not request the machine: resumes 2026-03-04T17:00:00Z, because its claim was deleted",
     ),
     "reclaim requested": (
         {"observed": ObservedMachine(exists=True, reclaim_request=ReclaimRequest("n", "u", "", ""))},

@@ -361,7 +361,7 @@ def review_outside_window(make, closed, **metadata):
 @pytest.mark.requirement("SCHEDULE-21")
 def test_claim_outside_schedule_window_is_denied_unless_annotated(make):
     closed = ClosedSchedule(
-        'schedule "office" is outside its window; the next window opens Thu 5 Mar 09:00 CET', make.at(3600)
+        'schedule "office" is outside its window; the next window opens 2026-03-05T09:00:00+01:00', make.at(3600)
     )
     decision = review_outside_window(make, closed)
     assert causes(decision) == {

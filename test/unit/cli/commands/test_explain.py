@@ -49,8 +49,8 @@ def test_explain_outside_schedule_window_shows_next_opening_and_override(make, s
     def explain(closed_schedule):
         return explain_slot(make.snapshot(), settings, CommandBuilder(), closed_schedule=closed_schedule)
 
-    closed = explain(ClosedSchedule("the window opens Thu 5 Mar 09:00 CET", None))
-    assert closed.next == "The window opens Thu 5 Mar 09:00 CET."
+    closed = explain(ClosedSchedule("the window opens 2026-03-05T09:00:00+01:00", None))
+    assert closed.next == "The window opens 2026-03-05T09:00:00+01:00."
     assert [action.command for action in closed.actions] == ["homelab-autoscaler claim worker-01 --force"]
     (action,) = explain(ClosedSchedule("the kill switch is on", None, kill_switch=True)).actions
     assert "spec.killSwitch" in action.description

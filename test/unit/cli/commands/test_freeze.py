@@ -64,7 +64,7 @@ def test_row_of_a_waiting_machine_shows_only_the_end_of_the_freeze(make, make_po
     waiting = {"type": "Waiting", "status": "True", "reason": "Frozen", "message": "three long sentences"}
     slot = make.slot(status={"conditions": [waiting]})
     (row,) = summarize_slots(PoolSnapshot((make_pool(until=60),), (slot,), at=make.at(10)))
-    assert row.reason == "Waiting: pool pool is frozen until Wed 04 Mar 09:39 UTC"
+    assert row.reason == "Waiting: pool pool is frozen until 2026-03-04T09:39:15Z"
 
 
 def test_status_and_explain_show_dry_run(make, settings, make_pool):

@@ -113,7 +113,7 @@ def status_reason(**objects):
         ({"slots": (slot("pending"),), "claims": (claim(None, call="Manual"),)}, "requested by a user"),
         (
             {"slots": (slot("pending"),), "claims": (claim(None, call="Manual", expiresAt="2026-01-01T18:30:00Z"),)},
-            "requested by a user until Thu 01 Jan 18:30 UTC",
+            "requested by a user until 2026-01-01T18:30:00Z",
         ),
         (
             {"slots": (slot("booting"),), "claims": (claim("booting"),), "jobs": (job("startup", suspend=True),)},
@@ -210,7 +210,7 @@ def test_rows_are_ordered_by_name():
 def test_reason_outside_schedule_window_shows_next_opening():
     spec = {"slotRef": {"name": "rack-1"}, "schedule": {"windows": [{"from": "14:00", "to": "18:00"}]}}
     office = ScheduledMachine.from_json({"metadata": {"name": "office", "namespace": "default"}, "spec": spec})
-    closed = 'schedule "office" is outside its window; the next window opens Thu 1 Jan 14:00 UTC'
+    closed = 'schedule "office" is outside its window; the next window opens 2026-01-01T14:00:00Z'
     assert status_reason(slots=(slot("off"),), schedules=(office,), at=NOW) == closed
     assert status_reason(slots=(slot("off"),), schedules=(office,), at=NOW + timedelta(hours=3)) == "not claimed"
     assert status_reason(slots=(slot("off", name="rack-2"),), schedules=(office,), at=NOW) == "not claimed"
