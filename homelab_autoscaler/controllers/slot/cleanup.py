@@ -1,8 +1,4 @@
-"""The slot controller's steps that repair a slot's stored state, clean up after operations and probe its power device.
-
-`controller.py` sets their order. A step that has changed something returns `stop_and_requeue(...)`, so that the next
-reconcile continues with a new snapshot.
-"""
+"""The steps that repair a slot's stored state, clean up after operations and probe its power device."""
 
 from __future__ import annotations
 

@@ -1,10 +1,6 @@
-"""The slot controller: powers each slot's machine on or off, as the decision table requires.
+"""The slot controller. `STAGES` lists every step of a slot's reconcile, in order. All steps read the same snapshot.
 
-One reconcile reads a snapshot, runs the steps listed below and writes the slot's status. `trigger_due_operation` is the
-step that starts an operation. `lifecycle/fsm.py` shows what a startup and a shutdown consist of.
-
-Each step returns a `StepResult`. `a | b` merges two results: the earlier requeue time wins, a condition in `b` replaces
-one of the same type in `a`, and `stop` and `monitor` are set if either result sets them.
+`trigger_due_operation` is the step that powers a machine on or off. `lifecycle/fsm.py` shows what that consists of.
 
 A reconcile never waits. Slow work continues after a requeue. Once a Job runs, the slot is handed to the Job monitor, a
 second controller that follows the operation to its end. See docs/design/state-machine.md.
@@ -12,8 +8,9 @@ second controller that follows the operation to its end. See docs/design/state-m
 
 from __future__ import annotations
 
-from dataclasses import replace
-from typing import TYPE_CHECKING, Final, TypeAlias
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -33,9 +30,10 @@ from homelab_autoscaler.controllers.slot import (
     takeover,
 )
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.guards.base import Alternative
+from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
@@ -48,67 +46,126 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.job_monitor import JobMonitorReconciler
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
-Step: TypeAlias = "Callable[[ControllerDependencies, SlotSnapshot], StepResult]"
+Step: TypeAlias = "Callable[[ControllerDependencies, SlotSnapshot], StepResult | bool | None]"
+"""True is short for `stop_and_requeue(...)`. False and None are short for `CONTINUE`."""
 
-REPAIR_STEPS: Final[tuple[Step, ...]] = (
-    pending_shutdown.sync,
-    next_claim.record_requests,
-    cleanup.finish_missed_return,
-    cleanup.delete_tampered_jobs,
-    power_on.record_power_on,
-    operations.watch_unsuspended_job,
-    cleanup.record_shared_devices,
-    maintenance.update_record,
-    maintenance.set_expiry,
+
+class WithResult(NamedTuple):
+    """A step that also gets the merged results of the steps before it."""
+
+    step: Callable[[ControllerDependencies, SlotSnapshot, StepResult], StepResult]
+
+
+class Target(Enum):
+    """Where a reconcile continues after a stage."""
+
+    NEXT_STAGE = auto()
+    LAST_STAGE = auto()
+    END = auto()
+
+
+LAST_STAGE, END = Target.LAST_STAGE, Target.END
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stage:
+    """One row of `STAGES`.
+
+    Attributes:
+        when: Whether the stage applies, given the snapshot and the merged results so far.
+        steps: They run in order until one of them stops.
+        then: Where the reconcile continues afterwards.
+        on_stop: Where it continues if a step stops. The default is `then`.
+        on_denial: Where it continues if the API server keeps denying a request. With None, the reconcile fails.
+    """
+
+    when: Callable[[SlotSnapshot, StepResult], bool] = lambda _snapshot, _result: True
+    steps: tuple[Step | WithResult, ...]
+    then: Target = Target.NEXT_STAGE
+    on_stop: Target | None = None
+    on_denial: Target | None = None
+
+
+def instead_of_shutdown(alternative: Alternative, step: Step) -> Stage:
+    """Return a stage that applies if the guard table has chosen this alternative to the shutdown that is due."""
+    return Stage(when=lambda _, result: result.alternative is alternative, steps=(step,), on_denial=LAST_STAGE)
+
+
+STAGES: Final = (
+    # Until the takeover is done, a running machine may have no claim yet, so the steps below would power it off.
+    Stage(when=lambda snapshot, _: snapshot.needs_takeover, steps=(takeover.take_over,), then=END),
+    Stage(steps=(pause_drain,), on_stop=END),  # Before the dry run, which pauses a drain as a freeze does.
+    Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(report_dry_run,)),
+    Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(WithResult(status.write),), then=END),
+    # A deleted slot whose machine may still be on continues below, and is shut down like any other.
+    Stage(when=lambda snapshot, _: snapshot.slot.deleting, steps=(finalizer.finalize,), on_stop=END),
+    # These steps come before `check_config`, because a misconfigured or reclaimed slot needs them too.
+    Stage(
+        steps=(
+            pending_shutdown.sync,
+            next_claim.record_requests,
+            cleanup.finish_missed_return,  # Starts the grace period that delays the shutdown of a returned machine.
+            cleanup.delete_tampered_jobs,  # Before `resume_suspended_jobs`, which would resume such a Job.
+            power_on.record_power_on,  # Reads the startup Job's pod, which the next step may delete.
+            operations.watch_unsuspended_job,
+            cleanup.record_shared_devices,
+            maintenance.update_record,
+            maintenance.set_expiry,
+        ),
+        on_stop=END,
+    ),
+    Stage(steps=(status.check_config,), on_stop=LAST_STAGE),
+    Stage(
+        when=lambda snapshot, _: snapshot.is_reclaimed,
+        steps=(update_kept_node, cleanup.unlock_after_reclaim),  # The owner may have powered the machine on.
+        then=LAST_STAGE,
+    ),
+    # Wait until the claim controller has reduced the active claims to one.
+    Stage(when=lambda snapshot, _: bool(snapshot.extra_claims), steps=(), then=LAST_STAGE),
+    Stage(
+        steps=(
+            status.report_last_job_failure,  # First, so that the condition is reported whichever step stops.
+            cleanup.repair_annotations,  # A shutdown would read a corrupted sequence number or record as empty.
+            cleanup.record_power_devices,  # After `check_config`, because only a valid slot may keep a device.
+            cleanup.record_foreign_lock,  # Starts the timeout of a lock for which an operation may have to wait.
+            cleanup.release_orphaned_schedule_claim,  # Before a machine is started for that claim.
+            next_claim.replace_background_claim,
+            cleanup.record_local_storage,  # Before a drain removes the evidence.
+            cleanup.sync_grace_cordon,
+            # No operation is due until the previous one has ended and its end is recorded.
+            resolve_stopped_job,  # Before `record_missing_shutdown_job`, which would count the Job as lost.
+            operations.resume_suspended_jobs,
+            operations.cancel_obsolete_startup,
+            operations.record_finished_job,
+            pending_shutdown.give_up_if_unconfirmed,  # That shutdown is still due, so the next step would stop.
+            operations.trigger_due_operation,
+            # The steps below run only if no operation is due.
+            operations.record_missing_shutdown_job,
+            cleanup.abort_obsolete_drain,  # The next step stops for the new claim, which needs the drain's lock.
+            progress.follow_operation,
+            # The steps below run only if no operation is in progress either.
+            cleanup.clear_stale_lock,
+            cleanup.record_machine_identity,
+            cleanup.clean_up_powered_off,
+            next_claim.renew_request,
+            cleanup.probe_power_device,
+        ),
+        on_denial=LAST_STAGE,
+    ),
+    instead_of_shutdown(Alternative.HAND_OVER, next_claim.hand_over),
+    instead_of_shutdown(Alternative.KEEP_ON, power_on.keep_on),
+    instead_of_shutdown(Alternative.ADOPT, power_on.adopt),
+    instead_of_shutdown(Alternative.LEAVE_TO_OWNER, power_on.leave_to_owner),
+    Stage(steps=(WithResult(status.copy_waits_to_claim), update_kept_node), on_denial=LAST_STAGE),
+    # Before the last stage, the slot is handed to the Job monitor if a step has requested that.
+    Stage(
+        steps=(
+            cleanup.restore_protected_node,  # After the guards, so that a drain can first report its abort.
+            WithResult(status.write),
+            finalizer.clear_abandon_annotation,
+        )
+    ),
 )
-"""These run first, even for a misconfigured or reclaimed slot.
-
-A step that changes something stops the reconcile and requeues the slot.
-"""
-
-POWER_STEPS: Final[tuple[Step, ...]] = (
-    status.report_last_job_failure,
-    cleanup.repair_annotations,
-    cleanup.record_power_devices,
-    cleanup.record_foreign_lock,
-    cleanup.release_orphaned_schedule_claim,
-    next_claim.replace_background_claim,
-    cleanup.record_local_storage,
-    cleanup.sync_grace_cordon,
-    # Finish what earlier operations have left behind.
-    operations.resolve_stopped_job,
-    operations.resume_suspended_jobs,
-    operations.cancel_obsolete_startup,
-    operations.record_finished_job,
-    pending_shutdown.give_up_if_unconfirmed,
-    # Start or continue the operation that is due.
-    operations.trigger_due_operation,
-    # The steps below run only if no operation is due.
-    operations.record_missing_shutdown_job,
-    cleanup.abort_obsolete_drain,
-    progress.follow_operation,
-    # The steps below run only if no operation is in progress either.
-    cleanup.clear_stale_lock,
-    cleanup.record_machine_identity,
-    cleanup.clean_up_powered_off,
-    next_claim.renew_request,
-    cleanup.probe_power_device,
-)
-"""These run in order until a result has `stop` set."""
-
-
-def hand_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Create the successor of the claim that is ending, if it is due."""
-    next_claim.hand_over(deps, snapshot)
-    return CONTINUE
-
-
-ALTERNATIVE_STEPS: Final[dict[Alternative, Step]] = {
-    Alternative.HAND_OVER: hand_over,
-    Alternative.KEEP_ON: power_on.keep_on,
-    Alternative.ADOPT: power_on.adopt,
-    Alternative.LEAVE_TO_OWNER: power_on.leave_to_owner,
-}
 
 
 class SlotReconciler:
@@ -125,66 +182,34 @@ class SlotReconciler:
         if snapshot is None:
             return Result() if deps.options.dry_run else finalizer.delete_orphaned_reclaim(deps, request)
         snapshot = _with_fallback_group(snapshot) if snapshot.slot.deleting else snapshot
-        if snapshot.needs_takeover:
-            return self._requeue(snapshot, takeover.take_over(deps, snapshot))
-        return self._reconcile_slot(snapshot)
-
-    def _reconcile_slot(self, snapshot: SlotSnapshot) -> Result:
-        deps = self._deps
-        if pause_drain(deps, snapshot):
-            return Result(requeue_after=deps.settings.requeue_delay)
-        if snapshot.dry_run:
-            result = report_dry_run(deps, snapshot)
-            return self._requeue(snapshot, result | status.write(deps, snapshot, result))
-        if snapshot.slot.deleting and finalizer.finalize(deps, snapshot):
-            return Result()  # The slot is about to disappear.
-        result = CONTINUE
-        for step in REPAIR_STEPS:
-            result |= step(deps, snapshot)
-            if result.stop:
-                return self._requeue(snapshot, result)
-
-        result |= status.check_config(deps, snapshot)
-        if not result.stop:
-            result |= self._reconcile_power(snapshot)
-        result |= cleanup.restore_protected_node(deps, snapshot)
-
-        if result.monitor:
-            self._monitor.track(*snapshot.key)
-        result |= status.write(deps, snapshot, result)
-        finalizer.clear_abandon_annotation(deps, snapshot)
-        return self._requeue(snapshot, result)
-
-    def _reconcile_power(self, snapshot: SlotSnapshot) -> StepResult:
-        """Run the power steps. A request that the API server keeps denying must not prevent the status update."""
-        deps = self._deps
-        if snapshot.is_reclaimed:
-            update_kept_node(deps, snapshot)  # The owner may have powered the machine on.
-            return cleanup.unlock_after_reclaim(deps, snapshot)
-        if snapshot.extra_claims:
-            return CONTINUE  # Do nothing until the claim controller has reduced the active claims to one.
-        result = CONTINUE
-        try:
-            for step in POWER_STEPS:
-                result |= step(deps, snapshot)
-                if result.stop:
-                    break
-            if result.alternative is not None:
-                result |= ALTERNATIVE_STEPS[result.alternative](deps, snapshot)
-            # Show on the claim why its operation is delayed.
-            result |= status.copy_waits_to_claim(deps, snapshot, result)
-            update_kept_node(deps, snapshot)
-        except ApiError as error:
-            if not is_persistent_error(error):
-                raise
-            retry_at = deps.denials.next_retry_at(DenialKey(*snapshot.key))
-            result |= StepResult(requeue_at=retry_at, monitor=needs_monitor(snapshot))
-        return result
-
-    def _requeue(self, snapshot: SlotSnapshot, result: StepResult) -> Result:
-        resync = self._deps.settings.idle_resync
+        result, target = CONTINUE, Target.NEXT_STAGE
+        for stage in STAGES[:-1]:
+            if target is Target.NEXT_STAGE and stage.when(snapshot, result):
+                result, target = self._run(stage, snapshot, result)
+        if target is not END:
+            if result.monitor:
+                self._monitor.track(*snapshot.key)
+            result, _ = self._run(STAGES[-1], snapshot, result)
+        resync = deps.settings.idle_resync
         delay = (result.requeue_at - snapshot.now).total_seconds() if result.requeue_at else resync
         return Result(requeue_after=max(MIN_REQUEUE_SECONDS, min(resync, delay)))
+
+    def _run(self, stage: Stage, snapshot: SlotSnapshot, result: StepResult) -> tuple[StepResult, Target]:
+        """Merge the results of the stage's steps into `result`. Return it, and where the reconcile continues."""
+        deps = self._deps
+        try:
+            for step in stage.steps:
+                outcome = step.step(deps, snapshot, result) if isinstance(step, WithResult) else step(deps, snapshot)
+                outcome = stop_and_requeue(deps, snapshot) if outcome is True else outcome or CONTINUE
+                result |= outcome
+                if outcome.stop:
+                    return result, stage.on_stop or stage.then
+        except ApiError as error:
+            if stage.on_denial is None or not is_persistent_error(error):
+                raise
+            retry_at = deps.denials.next_retry_at(DenialKey(*snapshot.key))
+            return result | StepResult(requeue_at=retry_at, monitor=needs_monitor(snapshot)), stage.on_denial
+        return result, stage.then
 
 
 def _with_fallback_group(snapshot: SlotSnapshot) -> SlotSnapshot:

@@ -20,6 +20,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.slot import cleanup, conditions
+from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
@@ -41,13 +42,13 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 
-def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Remove a deleted slot's finalizer if nothing depends on it. Return True if the slot needs no more reconciling."""
+def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Remove a deleted slot's finalizer if nothing depends on it. Stop if the slot needs no more reconciling."""
     slot = snapshot.slot
     claim_holds_machine = any(claim.holds_machine for claim in snapshot.claims)
     if names.FINALIZER_SLOT not in slot.metadata.finalizers:
         # The finalizer is already gone, for example removed by a user. Keep managing a machine that may be on.
-        return not (claim_holds_machine or snapshot.has_pending_shutdown)
+        return CONTINUE if claim_holds_machine or snapshot.has_pending_shutdown else STOP
     others = {entry.other.uid: entry.other for entry in find_device_conflicts(slot, deps.slots_for_device)}
     for other in others.values():
         cleanup.update_shared_devices(deps, other)  # The other slot may not be reconciled before this one is gone.
@@ -61,18 +62,18 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         if conflict is None and snapshot.node is not None and not _belongs_to_other_slot(deps, snapshot):
             deps.node_writer.try_apply(snapshot.node, on_demand_taint_patch(snapshot.node, slot, group=None))
         _remove_finalizer(deps, slot)
-        return True
+        return STOP
     if snapshot.reclaim is not None:
-        return _finalize_reclaimed(deps, snapshot)
+        return StepResult(stop=_finalize_reclaimed(deps, snapshot))
     if claim_holds_machine or snapshot.unfinished_jobs():
-        return False
+        return CONTINUE
     if not _belongs_to_other_slot(deps, snapshot):
         # The operator never powers off a node whose name is not allowed, so there is nothing to wait for.
         if snapshot.may_be_running and not deps.protection.name_violation(snapshot.node_name):
-            return False
+            return CONTINUE
         _clean_up_node(deps, snapshot)
     _remove_finalizer(deps, slot)
-    return True
+    return STOP
 
 
 def _abandon_claims(deps: Dependencies, snapshot: SlotSnapshot) -> None:

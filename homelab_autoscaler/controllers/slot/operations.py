@@ -1,7 +1,4 @@
-"""The steps that start, resume and end a startup or a shutdown, by triggering the state machine in `lifecycle/fsm.py`.
-
-Each step returns a `StepResult`, which is defined in `result.py`.
-"""
+"""The steps that start, resume and end a startup or a shutdown, through the state machine in `lifecycle/fsm.py`."""
 
 from __future__ import annotations
 
@@ -83,11 +80,6 @@ def watch_unsuspended_job(deps: ControllerDependencies, snapshot: SlotSnapshot) 
         if not is_persistent_error(error):
             raise
         return StepResult(deps.after_retry_interval(snapshot.now))
-
-
-def resolve_stopped_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Wait until it is known whether a Job that the operator has stopped ever ran, and roll back if it did not."""
-    return stop_and_requeue(deps, snapshot) if watch.resolve_stopped_job(deps, snapshot) else CONTINUE
 
 
 def cancel_obsolete_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

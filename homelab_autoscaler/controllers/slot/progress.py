@@ -30,10 +30,7 @@ if TYPE_CHECKING:
 
 
 def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps.
-
-    `|` merges step results and keeps the earliest requeue time. `CONTINUE` is the empty result.
-    """
+    """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps."""
     if not needs_monitor(snapshot):
         return CONTINUE
     # If the API server denied the pod of an earlier Job, keep reporting that until the current Job has a pod. Without

@@ -21,7 +21,7 @@ class StepResult:
     Attributes:
         requeue_at: When to reconcile again at the latest. The earliest time of all steps wins.
         conditions: Slot conditions to report. A later one replaces an earlier one of the same type.
-        stop: Skip the remaining steps.
+        stop: Skip the remaining steps of the stage.
         monitor: Hand the slot to the Job monitor.
         alternative: What to do instead of the shutdown that is due, as the guard table has decided.
     """

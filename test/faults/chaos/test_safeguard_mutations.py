@@ -5,6 +5,7 @@ invariants, which the monitors in test/support/harness/monitors/ check.
 """
 
 import itertools
+from dataclasses import replace
 
 import pytest
 from harness.faults.campaign import run_clean, run_plans
@@ -98,8 +99,11 @@ def test_detects_secret_in_status_message(monkeypatch):
 @pytest.mark.requirement("CLAIM-63")
 def test_detects_suspended_job_ignored_after_crash(monkeypatch):
     def mutate(patch):
-        steps = tuple(step for step in slot_controller.POWER_STEPS if step is not resume_suspended_jobs)
-        patch.setattr(slot_controller, "POWER_STEPS", steps)
+        stages = tuple(
+            replace(stage, steps=tuple(step for step in stage.steps if step is not resume_suspended_jobs))
+            for stage in slot_controller.STAGES
+        )
+        patch.setattr(slot_controller, "STAGES", stages)
 
     assert problems_with_mutation(monkeypatch, mutate, "boot", JOB_CREATED)
 

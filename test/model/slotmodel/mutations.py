@@ -114,16 +114,6 @@ def _override_input(**fields):
     return apply
 
 
-def _without(entries, removed):
-    assert removed in entries
-    return tuple(entry for entry in entries if entry is not removed)
-
-
-def remove_from(module, name, entry):
-    """Return a mutation that removes an entry from one of the module's lists of steps."""
-    return lambda patch: patch.setattr(module, name, _without(getattr(module, name), entry))
-
-
 def change_guard(check, **columns):
     """Return a mutation that changes columns in the row of a guard."""
 
@@ -135,8 +125,16 @@ def change_guard(check, **columns):
     return apply
 
 
-def _remove_power_step(step):
-    return remove_from(slot_controller, "POWER_STEPS", step)
+def _remove_step(step):
+    """Return a mutation that removes a step of the slot controller."""
+
+    def apply(patch):
+        stages = slot_controller.STAGES
+        assert any(step in stage.steps for stage in stages)
+        rows = (replace(stage, steps=tuple(other for other in stage.steps if other is not step)) for stage in stages)
+        patch.setattr(slot_controller, "STAGES", tuple(rows))
+
+    return apply
 
 
 def _replace_callback(callback, *replacements):
@@ -232,7 +230,7 @@ def _ignore_competing_claims(patch):
 
 def _allow_concurrent_operations(patch):
     _override_input(other_job_unfinished=False, unrecorded_operation=None)(patch)
-    _remove_power_step(operations.cancel_obsolete_startup)(patch)
+    _remove_step(operations.cancel_obsolete_startup)(patch)
 
 
 def _use_per_leader_job_names(patch):
@@ -379,7 +377,7 @@ MUTATIONS = {
         _use_per_leader_job_names, OFF, intents=0, faults=1, expected_violation=ANY_VIOLATION
     ),
     "leftover suspended Jobs are resumed or deleted": Mutation(
-        _remove_power_step(operations.resume_suspended_jobs),
+        _remove_step(operations.resume_suspended_jobs),
         UNWANTED,
         intents=0,
         faults=1,
@@ -389,7 +387,7 @@ MUTATIONS = {
         _allow_concurrent_operations, OFF, intents=1, faults=1, expected_violation="while Job a-startup runs"
     ),
     "a startup that is no longer requested is cancelled": Mutation(
-        _remove_power_step(operations.cancel_obsolete_startup),
+        _remove_step(operations.cancel_obsolete_startup),
         OFF,
         intents=1,
         faults=1,
@@ -533,7 +531,7 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "Jobs that were tampered with are deleted": Mutation(
-        remove_from(slot_controller, "REPAIR_STEPS", slot_cleanup.delete_tampered_jobs),
+        _remove_step(slot_cleanup.delete_tampered_jobs),
         UNWANTED,
         intents=0,
         faults=0,
