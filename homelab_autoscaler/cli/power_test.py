@@ -35,7 +35,6 @@ from homelab_autoscaler.doctor.power_cycle import (
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
@@ -223,8 +222,8 @@ class PowerCycleRunner:
         """Read the machine's power meter, if it has one, to recommend a value for the slot's `spec.watts.<field>`."""
         if build_power_probe_command(self._slot, image="") is not None:
             result = probe_devices(self._client, self._clock, [self._slot], _METER_TIMEOUT)[self._slot.name]
-            if (watts := MeterReading.from_message(result.message).watts) is not None:
-                self._watts[watts_field] = watts
+            if result.watts is not None:
+                self._watts[watts_field] = result.watts
 
     def _wait_for(self, description: str, poll: Callable[[], T | None]) -> T:
         """Call `poll` until it returns a truthy value, and return that value.

@@ -6,7 +6,6 @@ user's computer.
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_time
@@ -27,7 +26,6 @@ CHECK_OUTCOMES: Final = {
     ProbeOutcome.SKIPPED: CheckOutcome.SKIP,
     ProbeOutcome.FAILED: CheckOutcome.FAIL,
 }
-MAC_ADDRESS: Final = re.compile(r"\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b")
 
 
 def check_power_control(state: DoctorState) -> Iterator[Finding]:
@@ -90,15 +88,14 @@ def check_mac_addresses(state: DoctorState) -> Iterator[Finding]:
     if not state.mac_probes:
         yield check.skipped("No machine uses Wake-on-LAN.")
     for slot, result in state.mac_probes:
-        name, configured = state.name_of(slot), wake_on_lan_mac(slot)
-        found = MAC_ADDRESS.search(result.message) if result.outcome is ProbeOutcome.PASSED else None
-        if found is None:
+        name, configured, found = state.name_of(slot), wake_on_lan_mac(slot), result.mac_address
+        if not found:
             yield check.skipped(f"No MAC address was found. The machine must be running ({result.message}).", name)
-        elif found[0] == configured:
+        elif found == configured:
             yield check.passed(f"The machine has the MAC address {configured}.", name)
         else:
             yield check.failed(
-                f"The machine has the MAC address {found[0]}, but the slot has {configured}.",
+                f"The machine has the MAC address {found}, but the slot has {configured}.",
                 name,
-                fix=f'Set spec.power.startup.wakeOnLan.mac to "{found[0]}".',
+                fix=f'Set spec.power.startup.wakeOnLan.mac to "{found}".',
             )

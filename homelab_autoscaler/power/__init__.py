@@ -1,6 +1,6 @@
 """Power drivers, which a Job uses to power a machine on or off through a device such as a BMC or a smart plug.
 
-The operator uses `request` and `meter`, which describe the work and the result of one Job. Inside the Job:
+The operator uses `request` and `result`, which describe the work and the result of one Job. Inside the Job:
 
 - `run` is the entry point.
 - `switching` and `relay` send commands and confirm the result.

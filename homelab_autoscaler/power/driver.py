@@ -1,4 +1,4 @@
-"""The interface of a power driver, and the context, errors and exit codes of the Job that runs it (a "power Job").
+"""The interface of a power driver, and the context and errors of the Job that runs it (a "power Job").
 
 A driver only reads the power state and sends commands. Retries, forced power-off and confirmation are implemented once
 for all drivers in `switching`.
@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from contextlib import contextmanager, suppress
-from enum import IntEnum, StrEnum
+from enum import StrEnum
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, TypeVar
 
-from homelab_autoscaler.power.meter import MeterReading, MeterVerdict
+from homelab_autoscaler.power.meter import MeterVerdict
 from homelab_autoscaler.power.redaction import Redactor
+from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.power.transcript import Transcript
 
 if TYPE_CHECKING:
@@ -47,21 +48,6 @@ class DeviceState(StrEnum):
     """The device does not know the state right now, or its answer is not understood."""
     NOT_REPORTED = "not reported"
     """The device can never report the state with these settings, so waiting does not help."""
-
-
-class ExitCode(IntEnum):
-    """Exit code of a power Job. The operator acts on these codes.
-
-    See the table in docs/troubleshooting/power-jobs.md.
-    """
-
-    DONE = 0
-    SETTING = 10
-    CREDENTIALS = 11
-    CONNECTION = 12
-    REJECTED = 13
-    UNCONFIRMED = 14
-    UNREACHABLE = 15
 
 
 class PowerError(Exception):
@@ -172,7 +158,7 @@ class DriverContext:
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
-        meter: The latest reading of a power meter.
+        mac_address, watts, watt_hours: See `PowerResult`.
         meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
     """
 
@@ -188,7 +174,9 @@ class DriverContext:
         self.was_already_on = False
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
-        self.meter = MeterReading()
+        self.mac_address = ""
+        self.watts: float | None = None
+        self.watt_hours: float | None = None
         self.meter_verdict = MeterVerdict()
         self._redactor = Redactor()
         for path in (path for folder in self._secrets.values() for path in folder.glob("*") if path.is_file()):

@@ -1,20 +1,11 @@
-"""Meter readings and a Job's verdict on its meters, which reach the operator as suffixes of the termination message."""
+"""The readings of power meters, and a Job's verdict on its meters."""
 
 from __future__ import annotations
 
 import math
-import re
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-_SUFFIX: Final = re.compile(r" \[meter(?: (\d{1,12}\.\d) W)?(?: (\d{1,12}\.\d{3}) Wh)?\]$")
-"""Matches ` [meter 12.3 W 4567.890 Wh]`. Either value may be missing."""
-VERDICT_SUFFIX: Final = re.compile(
-    r" \[meter (?:unreliable|verified((?: [0-9a-f]{12}){1,8}))\](?=( \[meter [^]]*\])?$)"
-)
-"""Matches ` [meter unreliable]` or ` [meter verified ID]` at the end of a message, or before its reading."""
-_MAX_PLAUSIBLE_VALUE: Final = 1e11
-"""Smaller values always fit the twelve digits of `_SUFFIX`."""
 _MAX_PLAUSIBLE_WATTS: Final = 25_000
 """More than a three-phase 32 A circuit can supply."""
 
@@ -56,57 +47,9 @@ def parse_number(value: object) -> float | None:
     return number if math.isfinite(number) else None
 
 
-class MeterReading(NamedTuple):
-    """One reading of a power meter. A value that the meter does not provide is None.
-
-    Attributes:
-        watts: The current power draw.
-        watt_hours: The meter's running total, from an unknown start time.
-    """
-
-    watts: float | None = None
-    watt_hours: float | None = None
-
-    @classmethod
-    def from_message(cls, line: str) -> MeterReading:
-        """Parse the reading at the end of a termination message."""
-        suffix = _SUFFIX.search(line)
-        if suffix is None:
-            return cls()
-        watts, watt_hours = suffix.groups()
-        return cls(parse_number(watts), parse_number(watt_hours))
-
-    def message_suffix(self) -> str:
-        """Return the suffix for the termination message, or "" if there is no plausible value."""
-        values_text = ""
-        for value, template in ((self.watts, " {:.1f} W"), (self.watt_hours, " {:.3f} Wh")):
-            if value is not None and 0 <= value < _MAX_PLAUSIBLE_VALUE:
-                values_text += template.format(abs(value))  # abs() turns -0.0 into 0.0.
-        return f" [meter{values_text}]" if values_text else ""
-
-
 @dataclass(slots=True)
 class MeterVerdict:
-    """What a Job found out about the slot's meters. The operator records it in the slot's `status.meters`.
-
-    Attributes:
-        verified: The IDs of the meters that measured a running machine for the first time.
-        unreliable: A meter contradicted the state of the machine or of its relay. This overrides `verified`.
-    """
+    """What a Job has found out about the slot's meters so far. It is reported in the `PowerResult`."""
 
     verified: set[str] = field(default_factory=set)
     unreliable: bool = False
-
-    @classmethod
-    def from_message(cls, line: str) -> MeterVerdict:
-        """Parse the verdict in a termination message."""
-        suffix = VERDICT_SUFFIX.search(line)
-        if suffix is None:
-            return cls()
-        return cls(set(suffix[1].split())) if suffix[1] else cls(unreliable=True)
-
-    def message_suffix(self) -> str:
-        """Return the suffix for the termination message, or "" if there is nothing to report."""
-        if self.unreliable:
-            return " [meter unreliable]"
-        return f" [meter verified {' '.join(sorted(self.verified))}]" if self.verified else ""

@@ -1,4 +1,4 @@
-"""The contract between the operator and a power Job: the request, environment variables and exit codes."""
+"""What the operator passes to a power Job: the request, the command and the environment variables."""
 
 from __future__ import annotations
 
@@ -30,16 +30,6 @@ COMMAND: Final = ("homelab-autoscaler", "power", "run")
 """The command of a Job that powers a machine on or off."""
 PROBE_COMMAND: Final = ("homelab-autoscaler", "power", "probe")
 """The command of a Job that only queries the power state."""
-NOTHING_SENT_CODES: Final = frozenset({10, 11, 12, 13, 15})
-"""The exit codes which guarantee that no command took effect: every failure in `driver.ExitCode` but UNCONFIRMED."""
-UNREACHABLE_CODE: Final = 15
-"""`driver.ExitCode.UNREACHABLE`: the machine did not respond to any attempt."""
-INCOMPLETE_MARKER: Final = " [not fully checked]"
-"""Part of the termination message of a probe that found no problem but had to leave something unchecked."""
-ALREADY_ON_MARKER: Final = " [no command needed]"
-"""Part of the termination message of a power-on that sent no command, because the device was already on."""
-MAX_MESSAGE_LENGTH: Final = 900
-"""The length limit of a termination message. It has room for the explanation of a device."""
 SECRETS_PATH: Final = "/var/run/homelab/secrets"
 MESSAGE_PATH: Final = "/dev/termination-log"
 _ADDRESS_FIELDS: Final = ("address", "host", "node")

@@ -1,8 +1,8 @@
 """The entry point of a power Job: `homelab-autoscaler power run`.
 
 The Job runs the steps of a `PowerRequest`, each with one power driver. The process exits with an `ExitCode` and writes
-one line as the container's termination message. If the process is killed, it reports nothing, although it may have sent
-a power command.
+a `PowerResult` as the container's termination message. If the process is killed, it reports nothing, although it may
+have sent a power command.
 """
 
 from __future__ import annotations
@@ -24,7 +24,6 @@ from homelab_autoscaler.power.driver import (
     CommandFailedError,
     DeviceState,
     DriverContext,
-    ExitCode,
     PowerError,
     SettingError,
     StoppedError,
@@ -39,19 +38,17 @@ from homelab_autoscaler.power.evidence import (
     Evidence,
     ForceOffPolicy,
 )
-from homelab_autoscaler.power.meter import MeterReading, plausible_watts
+from homelab_autoscaler.power.meter import plausible_watts
 from homelab_autoscaler.power.relay import RelaySwitcher
 from homelab_autoscaler.power.request import (
-    ALREADY_ON_MARKER,
     ENV_MESSAGE_PATH,
     ENV_REQUEST,
     ENV_SECRET_DIRS,
     ENV_UNSUSPEND_TOKEN,
-    INCOMPLETE_MARKER,
-    MAX_MESSAGE_LENGTH,
     PowerAction,
     PowerRequest,
 )
+from homelab_autoscaler.power.result import ExitCode, OnOrOff, PowerResult
 from homelab_autoscaler.power.switching import PowerSwitcher
 from homelab_autoscaler.util.signals import on_termination
 
@@ -74,16 +71,6 @@ _STOP_GRACE: Final = 0.5
 _MAX_MEMORY_GROWTH: Final = 72 * 2**20
 """Bytes that the drivers may add to about 30 MiB at the start. The container's limit is 128 MiB."""
 _WATCHDOG_INTERVAL: Final = 0.05
-_RESULT_LABELS: Final = {
-    ExitCode.DONE: "done",
-    ExitCode.SETTING: "invalid settings",
-    ExitCode.CREDENTIALS: "authentication failed",
-    ExitCode.CONNECTION: "connection failed",
-    ExitCode.REJECTED: "rejected",
-    ExitCode.UNCONFIRMED: "not confirmed",
-    ExitCode.UNREACHABLE: "no response",
-}
-"""The start of the termination message for each exit code."""
 
 
 class JobClock:
@@ -226,7 +213,7 @@ def _run_step(
             context.deadline = context.clock.monotonic() + _METER_TIMEOUT
             with suppress(Exception):  # A meter failure must not fail a successful operation.
                 watts = plausible_watts(driver.watts()) if action is PowerAction.QUERY else None
-                context.meter = MeterReading(watts, driver.watt_hours())
+                context.watts, context.watt_hours = watts, driver.watt_hours()
     return f"{step.driver}: {text}"
 
 
@@ -279,18 +266,20 @@ def _perform_action(
     return DeviceState(action.value), text
 
 
-def termination_message(code: ExitCode, text: str, context: DriverContext) -> str:
-    """Return one printable line of limited length. It starts with the confirmed state or the result."""
-    label: str
-    if code is ExitCode.DONE and context.reported_state in {DeviceState.ON, DeviceState.OFF}:
-        label = context.reported_state.value
-    else:
-        label = _RESULT_LABELS[code]
-    line = "".join(character if character.isprintable() else " " for character in f"{label}: {text}")
-    marker = INCOMPLETE_MARKER if code is ExitCode.DONE and context.probe_incomplete else ""
-    marker += ALREADY_ON_MARKER if context.was_already_on else ""
-    suffix = marker + context.meter_verdict.message_suffix() + context.meter.message_suffix()
-    return line[: MAX_MESSAGE_LENGTH - len(suffix)] + suffix
+def build_result(code: ExitCode, text: str, context: DriverContext) -> PowerResult:
+    """Return what the Job reports, given the return values of `execute_request`."""
+    states: dict[DeviceState, OnOrOff] = {DeviceState.ON: PowerAction.ON, DeviceState.OFF: PowerAction.OFF}
+    return PowerResult(
+        message=text,
+        power_state=states.get(context.reported_state) if code is ExitCode.DONE else None,
+        already_on=context.was_already_on,
+        probe_incomplete=context.probe_incomplete,
+        mac_address=context.mac_address,
+        watts=context.watts,
+        watt_hours=context.watt_hours,
+        verified_meters=tuple(sorted(context.meter_verdict.verified)),
+        meter_unreliable=context.meter_verdict.unreliable,
+    )
 
 
 def detach_log() -> TextIO:
@@ -311,7 +300,7 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
 
     Args:
         environment: The process's environment variables.
-        log: Receives the termination message, and the transcript if the request asks for one.
+        log: Receives the result as a sentence, and the transcript if the request asks for one.
         query_only: Allow only a query of the power state, as for a probe. Any other Job needs the token in
             `ENV_UNSUSPEND_TOKEN`, which shows that the operator unsuspended it.
     """
@@ -382,10 +371,10 @@ def _resident_bytes() -> int:
 
 def _report(context: DriverContext, log: TextIO, message_path: str, code: ExitCode, text: str) -> int:
     """Write the result to the log and to the termination message file. Return the exit code."""
-    line = termination_message(code, text, context)
+    result = build_result(code, text, context)
     context.transcript.stop()
-    log.write(f"{line}\n")
+    log.write(f"{result.describe(code)}\n")
     log.flush()
     if message_path:
-        Path(message_path).write_text(line, encoding="utf-8")
+        Path(message_path).write_text(result.serialize(), encoding="utf-8")
     return int(code)

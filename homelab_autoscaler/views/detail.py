@@ -11,7 +11,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.sources import SOURCES
-from homelab_autoscaler.lifecycle.jobs.pods import redact_command_line
+from homelab_autoscaler.lifecycle.jobs.pods import describe_exit, redact_command_line
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
@@ -141,7 +141,7 @@ class MachineDetailReader:
         for pod in sorted(pods, key=lambda pod: pod.metadata.creation_timestamp or now, reverse=True):
             for container in (*pod.status.container_statuses, *pod.status.init_container_statuses):
                 if container.terminated is not None:
-                    exit_code, message = container.terminated
+                    exit_code, message = describe_exit(pod, container)
                     first_line = redact_command_line(message).strip().partition("\n")[0]
                     return sanitize_message(first_line, _MAX_MESSAGE_LENGTH) or f"exit code {exit_code}"
         return ""

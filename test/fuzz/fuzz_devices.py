@@ -11,8 +11,9 @@ from fuzz_target import assert_short
 
 from homelab_autoscaler.power.driver import DriverContext, NoMeterError, PowerError
 from homelab_autoscaler.power.drivers.mqtt import MqttDriver
-from homelab_autoscaler.power.meter import MeterReading, plausible_watts
+from homelab_autoscaler.power.meter import plausible_watts
 from homelab_autoscaler.power.request import PowerRequest
+from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.ups.nut import read_state
 
 _MAX_REQUESTS = 100
@@ -51,7 +52,7 @@ def http_device(driver_class, **settings):
             driver = stack.enter_context(closing(driver_class(model, _Context())))
             driver.read()
             with suppress(NoMeterError):
-                assert_short(MeterReading(plausible_watts(driver.watts()), driver.watt_hours()).message_suffix())
+                assert_short(PowerResult(watts=plausible_watts(driver.watts()), watt_hours=driver.watt_hours()).text)
             with suppress(PowerError):
                 driver.power_on()
             driver.read()

@@ -33,7 +33,7 @@ from homelab_autoscaler.lifecycle.power_status.wording import stable_message
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.notifications.notification import NotificationFormat
 from homelab_autoscaler.notifications.receiver import NotificationReceiver
-from homelab_autoscaler.power.meter import MeterReading
+from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import CloudProviderService
@@ -235,7 +235,7 @@ def termination_message(data):
     for reason in ("Error", "StartError"):
         state = {"terminated": {"exitCode": 1, "reason": reason, "message": text}}
         assert_short(problem_from_status(Pod.from_json({"status": {"containerStatuses": [{"state": state}]}})))
-    assert_short(MeterReading.from_message(text).message_suffix())
+    assert_short(PowerResult.parse(text).describe(0))
     stable_message(text, "")
 
 

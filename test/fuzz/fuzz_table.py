@@ -187,8 +187,8 @@ TARGETS = (
         "termination_message",
         operator.termination_message,
         (),
-        ["on: ready in 3m5s [meter 12.3 W 4567.890 Wh]", 'exec: "tool -P secret": not found'],
-        ['«exec: "»', "«\\»", "executable file `", "« [meter»"],
+        ['{"message":"ready in 3m5s","powerState":"on","watts":12.3}', 'exec: "tool -P secret": not found'],
+        ['«exec: "»', "«\\»", "executable file `"],
     ),
     Target(
         "identifier",

@@ -16,6 +16,7 @@ from homelab_api.names import ANNOTATION_WAKE_BACKOFF
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.demand.backoff import TemplateBackoff, WakeBackoff
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
+from homelab_autoscaler.power.result import PowerResult
 
 pytestmark = pytest.mark.monitoring
 
@@ -183,7 +184,11 @@ def test_alert_fires_once_after_its_delay_and_only_with_cause(promtool, name):
 def device_reports_off_while_ready(cluster):
     cluster.claim_and_wait_until_ready()
     cluster.set_power_script(
-        "query", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off"
+        "query",
+        "m",
+        code=0,
+        commands_sent=0,
+        result=PowerResult(message="redfish: the machine is off", power_state="off"),
     )
 
 

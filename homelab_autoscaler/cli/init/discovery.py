@@ -14,7 +14,6 @@ from homelab_api.names import LABEL_HOSTNAME
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
-from homelab_autoscaler.doctor.devices import MAC_ADDRESS
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.transport.tls import allow_legacy_tls, unverified_context
@@ -120,6 +119,6 @@ def mac_address(installation: Installation, node: CoreNode, wake_on_lan: JsonObj
         except ApiError as error:
             raise DiscoveryError(f"the lookup was rejected ({error}). {hint}") from error
         result = probe_devices(client, installation.clock, [slot], installation.timeout, MAC_PROBE_PREFIX)[name]
-    if match := MAC_ADDRESS.search(result.message):
-        return match[0]
+    if result.mac_address:
+        return result.mac_address
     raise DiscoveryError(f"{result.message.rstrip('.')}. {hint}")

@@ -20,16 +20,11 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.jobs.client import is_controlled_by, job_timeout_start, runs_power_driver
-from homelab_autoscaler.power.request import (
-    ALREADY_ON_MARKER,
-    CONTAINER,
-    MAX_MESSAGE_LENGTH,
-    NOTHING_SENT_CODES,
-    UNREACHABLE_CODE,
-    PowerAction,
-)
+from homelab_autoscaler.power.request import CONTAINER
+from homelab_autoscaler.power.result import NOTHING_SENT_CODES, ExitCode, OnOrOff, PowerResult
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 
@@ -230,12 +225,12 @@ class JobPodInspector:
             return RunStatus.MAY_HAVE_RUN
         return status
 
-    def driver_message(self, job: Job) -> str:
-        """Return the power driver's termination message, or "". Call `observe` or `run_status` first."""
-        return next((result.message for result in self._exits_with_message(job)), "")
+    def observed_exit(self, job: Job) -> DriverExit | None:
+        """Like `driver_exit`, but from the recorded observations only."""
+        return next(iter(self._exits_with_message(job)), None)
 
     def driver_error(self, job: Job) -> str:
-        """Return the power driver's termination message only if it failed, otherwise "".
+        """Return the power driver's message only if it failed, otherwise "". Call `observe` or `run_status` first.
 
         A successful driver's message would not explain why a later step failed.
         """
@@ -369,7 +364,7 @@ def problem_from_status(pod: Pod) -> str:
     # Containers that the kubelet lost come last, because their exit code is made up.
     for entry in sorted(statuses, key=lambda entry: entry.termination_reason == CONTAINER_STATUS_UNKNOWN):
         location = f" in container {entry.name}" if len(statuses) > 1 else ""
-        code, message = entry.terminated or (0, "")
+        code, message = describe_exit(pod, entry)
         if code:
             reason = f"{entry.termination_reason or 'Error'} (exit code {code}){location}"
             return _format_problem(reason, _explain_exit(pod, entry, message))
@@ -378,6 +373,13 @@ def problem_from_status(pod: Pod) -> str:
             return _format_problem(entry.waiting_reason + location, str(waiting.get("message") or ""))
     unschedulable = (entry for entry in status.conditions if (entry.type, entry.status) == ("PodScheduled", "False"))
     return next((_format_problem(entry.reason, entry.message) for entry in unschedulable), "")
+
+
+def describe_exit(pod: Pod, container: ContainerStatus) -> tuple[int, str]:
+    """Return a container's exit code and its termination message as text for users, or (0, "") until it exits."""
+    code, message = container.terminated or (0, "")
+    is_driver = container.name == CONTAINER and names.ANNOTATION_POWER_REQUEST in pod.metadata.annotations
+    return code, PowerResult.parse(message).describe(code) if is_driver else message
 
 
 def _explain_exit(pod: Pod, container: ContainerStatus, message: str) -> str:
@@ -422,12 +424,17 @@ class DriverExit:
     """How a power driver's container exited. See docs/design/power-drivers.md.
 
     Attributes:
-        code: The exit code, as defined by `power.driver.ExitCode`.
-        message: The one-line termination message, or "" if the driver was killed before writing one.
+        code: An `ExitCode`, unless the driver was killed.
+        result: Its termination message.
     """
 
     code: int
-    message: str
+    result: PowerResult
+
+    @property
+    def message(self) -> str:
+        """One line for users, or "" if the driver was killed before it reported a result."""
+        return self.result.describe(self.code)
 
     @property
     def sent_nothing(self) -> bool:
@@ -435,26 +442,25 @@ class DriverExit:
         return self.code in NOTHING_SENT_CODES
 
     @property
-    def reported_power(self) -> PowerAction | None:
-        """The power state that the device reported (on or off), or None."""
-        prefix, _, _ = self.message.partition(":")  # A driver starts its message with "on:" or "off:".
-        return PowerAction(prefix) if self.code == 0 and prefix in {PowerAction.ON, PowerAction.OFF} else None
+    def reported_power(self) -> OnOrOff | None:
+        """The power state that the device reported, or None."""
+        return self.result.power_state if self.code == ExitCode.DONE else None
 
     @property
     def was_already_on(self) -> bool:
         """Whether a power-on sent no command, because the device was already on."""
-        return self.code == 0 and ALREADY_ON_MARKER in self.message
+        return self.code == ExitCode.DONE and self.result.already_on
 
     @property
     def unreachable(self) -> bool:
         """Whether none of the driver's connection attempts got a response."""
-        return self.code == UNREACHABLE_CODE
+        return self.code == ExitCode.UNREACHABLE
 
 
 def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
     """Return how the pod's power driver exited, or None if it has not.
 
-    The result is also None for a user script, whose exit codes have no defined meaning.
+    The result is also None for a user script, whose exit code and termination message are never interpreted.
     """
     if not runs_power_driver(job):
         return None
@@ -464,5 +470,5 @@ def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
         return None
     code, message = driver.terminated
     if driver.termination_reason == CONTAINER_STATUS_UNKNOWN:  # The message is the kubelet's, not the driver's.
-        return DriverExit(code, message="") if driver.ever_started else None
-    return DriverExit(code, "".join(c for c in message if c.isprintable())[:MAX_MESSAGE_LENGTH])
+        return DriverExit(code, PowerResult()) if driver.ever_started else None
+    return DriverExit(code, PowerResult.parse(message))

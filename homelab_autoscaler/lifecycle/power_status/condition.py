@@ -9,7 +9,7 @@ from __future__ import annotations
 import threading
 from datetime import timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
@@ -18,8 +18,7 @@ from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver, template
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids
 from homelab_autoscaler.lifecycle.power_status.meters import record_meter_verdict
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.power.meter import VERDICT_SUFFIX, MeterVerdict
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, PowerAction, PowerRequest
+from homelab_autoscaler.power.request import PowerAction, PowerRequest
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -32,6 +31,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Lister
 
 
+NO_RESULT_MESSAGE: Final = "the Job was terminated before the driver reported a result"
+
+
 class ProbeOutcome(StrEnum):
     """What a probe found out about a slot's power control."""
 
@@ -41,20 +43,6 @@ class ProbeOutcome(StrEnum):
     SKIPPED = "Skipped"
     """The probe could not check access, for example because the machine is off."""
     FAILED = "Failed"
-
-
-class DeviceAnswer(NamedTuple):
-    """A power device's answer.
-
-    Attributes:
-        power: On or off. None if the device cannot report its state or could not be queried.
-        message: The answer as text for users.
-        outcome: Whether the answer shows that power control works.
-    """
-
-    power: PowerAction | None
-    message: str
-    outcome: ProbeOutcome
 
 
 class PowerConditionTracker:
@@ -109,7 +97,7 @@ class PowerConditionTracker:
         """Return a message for a Job for which `record` found no answer."""
         return self._pods.last_problem(job) or "the probe Job ended without a result"
 
-    def record(self, snapshot: SlotSnapshot, job: Job) -> DeviceAnswer | None:
+    def record(self, snapshot: SlotSnapshot, job: Job) -> DriverExit | None:
         """Record and return a finished Job's driver result. None for a script, or if the pod is gone.
 
         Raises:
@@ -119,7 +107,7 @@ class PowerConditionTracker:
         if result is None:
             return None
         self._record_meters(snapshot, job, result)
-        message = VERDICT_SUFFIX.sub("", result.message) or "the Job was terminated before the driver reported a result"
+        message = result.message or NO_RESULT_MESSAGE
         status: bool | None = None  # The condition's status: True if on, False if off and None for Unknown.
         if result.reported_power is None:
             reason = "NotQueried" if result.sent_nothing else "NotConfirmed"
@@ -130,14 +118,15 @@ class PowerConditionTracker:
             self._conditions[snapshot.key] = new_condition(
                 SlotCondition.POWER, status, reason, f"Job {job.name}: {message}"
             )
-        return DeviceAnswer(result.reported_power, message, _outcome(snapshot, result))
+        return result
 
-    def _record_meters(self, snapshot: SlotSnapshot, job: Job, result: DriverExit) -> None:
-        verdict = MeterVerdict.from_message(result.message)
+    def _record_meters(self, snapshot: SlotSnapshot, job: Job, driver_exit: DriverExit) -> None:
+        result = driver_exit.result
         is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == names.JOB_TYPE_PROBE
-        if is_probe and result.reported_power is PowerAction.OFF and meter_ids(snapshot.slot):
-            verdict.unreliable |= snapshot.power is PowerState.ON  # A Job cannot see that the Node is Ready.
-        record_meter_verdict(self._client, snapshot.slot, verdict, job_ended_at(job) or snapshot.now)
+        reports_off = is_probe and driver_exit.reported_power is PowerAction.OFF
+        if reports_off and snapshot.power is PowerState.ON and meter_ids(snapshot.slot):
+            result = result.model_copy(update={"meter_unreliable": True})  # A Job cannot see that the Node is Ready.
+        record_meter_verdict(self._client, snapshot.slot, result, job_ended_at(job) or snapshot.now)
 
     def current_condition(self, snapshot: SlotSnapshot) -> Condition | None:
         """Return the `Power` condition to write, or None if there is nothing to write.
@@ -152,14 +141,6 @@ class PowerConditionTracker:
         if latest is not None or any(entry.type == SlotCondition.POWER for entry in snapshot.slot.status.conditions):
             return latest
         return new_condition(SlotCondition.POWER, None, "NotQueried", "The power device has not been queried yet.")
-
-
-def _outcome(snapshot: SlotSnapshot, result: DriverExit) -> ProbeOutcome:
-    if result.unreachable and not snapshot.is_kubelet_running:
-        return ProbeOutcome.SKIPPED  # A machine that is off is not expected to respond.
-    if result.code:
-        return ProbeOutcome.FAILED
-    return ProbeOutcome.INCOMPLETE if INCOMPLETE_MARKER in result.message else ProbeOutcome.PASSED
 
 
 INDEX_DEVICE: Final = "device"

@@ -15,11 +15,11 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.power.meter import MeterVerdict
+    from homelab_autoscaler.power.result import PowerResult
     from homelab_autoscaler.runtime import Client
 
 
-def record_meter_verdict(client: Client, slot: Node, verdict: MeterVerdict, ended_at: datetime) -> None:
+def record_meter_verdict(client: Client, slot: Node, result: PowerResult, ended_at: datetime) -> None:
     """Apply the verdict of a Job that ended at `ended_at`. Applying it again changes nothing.
 
     Raises:
@@ -27,10 +27,10 @@ def record_meter_verdict(client: Client, slot: Node, verdict: MeterVerdict, ende
     """
     record = slot.status.meters or MeterRecord()
     is_after_reset = record.withdrawn_at is None or ended_at > record.withdrawn_at
-    if verdict.unreliable and (record.verified or is_after_reset):
+    if result.meter_unreliable and (record.verified or is_after_reset):
         updated = MeterRecord(verified=[], withdrawn_at=ended_at if is_after_reset else record.withdrawn_at)
-    elif verdict.verified and is_after_reset:
-        updated = MeterRecord(verified=sorted(meter_ids(slot) & {*record.verified, *verdict.verified}))
+    elif result.verified_meters and is_after_reset:
+        updated = MeterRecord(verified=sorted(meter_ids(slot) & {*record.verified, *result.verified_meters}))
     else:
         return
     client.patch_status(slot, {"meters": updated.to_json()}, resource_version=slot.metadata.resource_version)

@@ -37,8 +37,9 @@ from homelab_autoscaler.lifecycle.jobs.command import (
 )
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, MAX_MESSAGE_LENGTH, PowerAction, PowerRequest
+from homelab_autoscaler.lifecycle.power_status.condition import NO_RESULT_MESSAGE, ProbeOutcome
+from homelab_autoscaler.power.request import PowerAction, PowerRequest
+from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, OnOrOff, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot import annotation_values
 
@@ -48,6 +49,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
+    from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
@@ -95,12 +97,15 @@ class ProbeResult(NamedTuple):
     Attributes:
         message: What was checked. For a failure, it includes the fix.
         power: The power state that a driver reported, or None.
+        watts, mac_address: See `PowerResult`.
         job_name: The Job that the operator started for the request, or "".
     """
 
     outcome: ProbeOutcome
     message: str
     power: PowerAction | None = None
+    watts: float | None = None
+    mac_address: str = ""
     job_name: str = ""
 
 
@@ -115,6 +120,7 @@ class ProbeRecord:
         answer: That answer as text for users, or "" while a probe is running.
         outcome: Whether that answer shows that power control works, or None while a probe is running.
         contradictions: How many consecutive answers were contradictions.
+        power_state, watts, mac_address: From that Job's `PowerResult`.
     """
 
     trigger: str = ""
@@ -123,13 +129,20 @@ class ProbeRecord:
     answer: str = ""
     contradictions: int = 0
     outcome: ProbeOutcome | None = None
+    power_state: OnOrOff | None = None
+    watts: float | None = None
+    mac_address: str = ""
 
     @classmethod
     def read(cls, slot: Node) -> ProbeRecord:
         """Return the slot's record, or an empty one if the annotation is missing or unparsable."""
         try:
             body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBE_RESULT, "{}"))
+            result = PowerResult.model_validate(body)
             return cls(
+                power_state=result.power_state,
+                watts=result.watts,
+                mac_address=result.mac_address,
                 trigger=annotation_values.read_text(body.get("asked")) or "",
                 started_at=annotation_values.read_time(body.get("at")),
                 job_uid=annotation_values.read_text(body.get("job")) or "",
@@ -142,17 +155,14 @@ class ProbeRecord:
 
     @property
     def result(self) -> ProbeResult | None:
-        """The answer without the parts that only the operator reads, or None while a probe is running."""
+        """The answer for the user who requested it, or None while a probe is running."""
         if self.outcome is None:
             return None
-        label, _, text = self.answer.partition(": ")
-        power = PowerAction(label) if label in {PowerAction.ON, PowerAction.OFF} else None
-        if self.outcome not in {ProbeOutcome.PASSED, ProbeOutcome.INCOMPLETE}:
-            return ProbeResult(self.outcome, self.answer, power)  # The label names the kind of failure.
-        text = text.replace(INCOMPLETE_MARKER, "")
-        if self.contradictions and power is PowerAction.OFF:
-            return ProbeResult(ProbeOutcome.FAILED, f"{text}. {_OFF_BUT_READY_MESSAGE}", power)
-        return ProbeResult(self.outcome, text, power)
+        if self.contradictions and self.power_state is PowerAction.OFF:
+            outcome, message = ProbeOutcome.FAILED, f"{self.answer}. {_OFF_BUT_READY_MESSAGE}"
+        else:
+            outcome, message = self.outcome, self.answer
+        return ProbeResult(outcome, message, self.power_state, self.watts, self.mac_address)
 
     def serialize(self) -> str:
         """Return the annotation value. Empty fields are left out."""
@@ -163,8 +173,11 @@ class ProbeRecord:
             "answer": self.answer,
             "outcome": self.outcome,
             "against": self.contradictions,
+            "powerState": self.power_state,
+            "macAddress": self.mac_address,
         }
-        return json.dumps({key: value for key, value in fields.items() if value}, separators=(",", ":"))
+        watts = {} if self.watts is None else {"watts": self.watts}
+        return json.dumps({key: value for key, value in fields.items() if value} | watts, separators=(",", ":"))
 
 
 def power_mismatch_condition(slot: Node) -> Condition | None:
@@ -241,9 +254,10 @@ def _start_probe_if_due(
         command = build_access_check_command(slot, image)
     if command is not None and user_requested and is_debug_request(trigger):
         command = with_transcript(command)
-    _start_probe(
-        deps, slot, command, replace(record, trigger=trigger, started_at=snapshot.now, answer="", outcome=None)
+    started = ProbeRecord(
+        trigger=trigger, started_at=snapshot.now, job_uid=record.job_uid, contradictions=record.contradictions
     )
+    _start_probe(deps, slot, command, started)
     return None
 
 
@@ -295,20 +309,35 @@ def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, r
 def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord, job: Job) -> None:
     """Record the answer, then delete the Job. The stored UID prevents double counting after a crash."""
     if record.job_uid != job.uid:
-        # This also updates the `Power` condition. The answer is None if, for example, the Job's pod is gone.
-        answer = deps.power_status.record(snapshot, job)
-        contradictions = 0
-        if answer is not None and _contradicts_cluster(snapshot, answer.power):
-            contradictions = record.contradictions + 1
-        text = deps.power_status.no_answer_reason(job) if answer is None else answer.message
-        message = sanitize_message(text, MAX_MESSAGE_LENGTH)
-        outcome = ProbeOutcome.FAILED if answer is None else answer.outcome
-        answered = replace(record, job_uid=job.uid, answer=message, outcome=outcome, contradictions=contradictions)
+        driver_exit = deps.power_status.record(snapshot, job)  # This also updates the `Power` condition.
+        if driver_exit is None:  # For example, the Job's pod is gone.
+            result, power, text = PowerResult(), None, deps.power_status.no_answer_reason(job)
+        else:
+            result, power = driver_exit.result, driver_exit.reported_power
+            text = (driver_exit.message if driver_exit.code else result.text) or NO_RESULT_MESSAGE
+        answered = replace(
+            record,
+            job_uid=job.uid,
+            answer=sanitize_message(text, MAX_MESSAGE_LENGTH),
+            outcome=_outcome(snapshot, driver_exit),
+            contradictions=record.contradictions + 1 if _contradicts_cluster(snapshot, power) else 0,
+            power_state=power,
+            watts=result.watts,
+            mac_address=result.mac_address,
+        )
         _write_record(deps, snapshot.slot, answered)
-        if contradictions == _MISMATCH_THRESHOLD:
-            deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, message)
+        if answered.contradictions == _MISMATCH_THRESHOLD:
+            deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, answered.answer)
     if not _has_transcript(job):  # Such a Job stays until its TTL ends or the next probe is due.
         deps.jobs.delete(job)
+
+
+def _outcome(snapshot: SlotSnapshot, driver_exit: DriverExit | None) -> ProbeOutcome:
+    if driver_exit is not None and driver_exit.unreachable and not snapshot.is_kubelet_running:
+        return ProbeOutcome.SKIPPED  # A machine that is off is not expected to respond.
+    if driver_exit is None or driver_exit.code:
+        return ProbeOutcome.FAILED
+    return ProbeOutcome.INCOMPLETE if driver_exit.result.probe_incomplete else ProbeOutcome.PASSED
 
 
 def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:

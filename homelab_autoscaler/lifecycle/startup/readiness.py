@@ -42,7 +42,6 @@ from homelab_autoscaler.lifecycle.node.patches import (
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
-from homelab_autoscaler.power.request import ALREADY_ON_MARKER
 from homelab_autoscaler.runtime import NotFoundError
 
 if TYPE_CHECKING:
@@ -323,7 +322,7 @@ def _exclude_pauses(snapshot: SlotSnapshot, start: GateStart) -> GateStart:
 
 def _registration_hints(slot: Node, driver_exit: DriverExit | None) -> str:
     """Return hints on why the Node did not register, to append to the message. "" for a script."""
-    message = driver_exit.message.replace(ALREADY_ON_MARKER, "") if driver_exit else ""
+    message = driver_exit.message if driver_exit else ""
     hints = f". The power driver reported: {message}" if message else ""
     if driver_exit is not None and driver_exit.was_already_on:
         hints += ". The machine may be hung"

@@ -19,7 +19,6 @@ from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import derive
-from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.util.time_zones import zone_or_utc
@@ -110,12 +109,13 @@ class Metering:
             return None
         job = jobs_by_end[max(jobs_by_end)]
         # The reading is in the power driver's termination message, which is known only after the pods were observed.
-        if not self._pods.driver_message(job):
+        if self._pods.observed_exit(job) is None:
             try:
                 self._pods.observe(job)
             except ApiError:
                 return None
-        watt_hours = MeterReading.from_message(self._pods.driver_message(job)).watt_hours
+        driver_exit = self._pods.observed_exit(job)
+        watt_hours = driver_exit.result.watt_hours if driver_exit else None
         return None if watt_hours is None else round(watt_hours * _JOULES_PER_WATT_HOUR)
 
 

@@ -72,7 +72,7 @@ class WakeOnLanDriver(Driver):
     def check(self, state: DeviceState) -> str:
         """Look up the MAC address of the machine's last IP address, if the request has one.
 
-        The lookup works only while the machine is on. The `doctor` command finds the MAC address in the message.
+        The lookup works only while the machine is on.
         """
         del state
         if self._settings.list_interfaces:
@@ -80,7 +80,7 @@ class WakeOnLanDriver(Driver):
         address = self._settings.last_address
         if not address:
             return "the settings are valid (no packet sent)"
-        mac = lookup_mac(address, self.context.clock)
+        mac = self.context.mac_address = lookup_mac(address, self.context.clock) or ""
         return f"{address} has the MAC address {mac}" if mac else f"{address} was not found on the network of this node"
 
     def _record_routes(self) -> None:

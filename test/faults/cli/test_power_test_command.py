@@ -12,6 +12,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -78,7 +79,7 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
             "query",
             "m",
             commands_sent=0,
-            termination_message=f"done: asked [meter {3 if adopted_cluster.power() == 'off' else 61}.2 W]",
+            result=PowerResult(message="checked", watts=3.2 if adopted_cluster.power() == "off" else 61.2),
         )
 
     run_power_test(adopted_cluster, on_sleep)
@@ -149,7 +150,9 @@ def test_operator_restores_power_state_when_cli_loses_connection(cluster, initia
 
 
 def test_failed_probe_stops_the_test_before_the_drain(adopted_cluster):
-    adopted_cluster.set_power_script("query", "m", commands_sent=0, code=11, termination_message="wrong password")
+    adopted_cluster.set_power_script(
+        "query", "m", commands_sent=0, code=11, result=PowerResult(message="wrong password")
+    )
     with pytest.raises(CommandError, match="wrong password"):
         run_power_test(adopted_cluster)
     assert ready_claim_calls(adopted_cluster) == ["Adopt"]
@@ -157,7 +160,7 @@ def test_failed_probe_stops_the_test_before_the_drain(adopted_cluster):
 
 
 def test_failed_shutdown_job_is_reported_before_it_is_retried(adopted_cluster):
-    adopted_cluster.set_power_script("off", "m", commands_sent=0, code=13, termination_message="sudo denied it")
+    adopted_cluster.set_power_script("off", "m", commands_sent=0, code=13, result=PowerResult(message="sudo denied it"))
     with pytest.raises(CommandError, match="sudo denied it"):
         run_power_test(adopted_cluster)
     assert len([run for run in adopted_cluster.scripts.runs if run[0] == "off"]) == 1

@@ -20,9 +20,13 @@ from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotC
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX, ProbeRecord
-from homelab_autoscaler.power.request import UNREACHABLE_CODE
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.views.detail import MachineDetailReader
+from homelab_autoscaler.views.machine import find_machine
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 pytestmark = pytest.mark.faults
 
@@ -38,11 +42,10 @@ def redfish_cluster(cluster):
     return cluster
 
 
-def script_driver_result(cluster, action, code, message, **script):
-    """Script the driver's exit code and termination message. By default it sends no power command."""
-    cluster.set_power_script(
-        action, "m", **{"commands_sent": 0, "code": code, "termination_message": message, **script}
-    )
+def script_driver_result(cluster, action, code, message, seconds=0.5, **fields):
+    """Script the driver's exit code and result. It sends no power command."""
+    result = PowerResult(message=message, **fields)
+    cluster.set_power_script(action, "m", commands_sent=0, code=code, seconds=seconds, result=result)
 
 
 def shutdown_jobs(cluster):
@@ -52,9 +55,9 @@ def shutdown_jobs(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-158")
-@pytest.mark.parametrize("code", [CREDENTIALS_CODE, UNREACHABLE_CODE])
+@pytest.mark.parametrize("code", [CREDENTIALS_CODE, ExitCode.UNREACHABLE])
 def test_startup_that_sent_no_command_reports_reason_and_needs_no_shutdown(redfish_cluster, code):
-    script_driver_result(redfish_cluster, "on", code, "credentials: the BMC refuses them: check the Secret")
+    script_driver_result(redfish_cluster, "on", code, "the BMC refuses them: check the Secret")
     claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=120)
     assert redfish_cluster.reason(claim) == "StartupJobFailed"
@@ -93,7 +96,7 @@ def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
 @pytest.mark.parametrize("pod_exists", [True, False])
 def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfish_cluster, pod_exists):
     """Only the pod of a finished Job can prove that no command was sent."""
-    script_driver_result(redfish_cluster, "on", CREDENTIALS_CODE, "credentials: refused", seconds=30)
+    script_driver_result(redfish_cluster, "on", CREDENTIALS_CODE, "refused", seconds=30)
     claim = redfish_cluster.create_claim()
     redfish_cluster.until("running", lambda: redfish_cluster.scripts.runs, within=30)
     redfish_cluster.kill_operator()
@@ -113,9 +116,7 @@ def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfis
 @pytest.mark.exhaustive
 def test_cancelled_startup_with_unknown_driver_result_is_followed_by_shutdown(redfish_cluster):
     """The driver sent no command, but its pod is deleted with the Job before the operator reads that."""
-    script_driver_result(
-        redfish_cluster, "on", REJECTED_CODE, "refused: stopped before a command was sent", seconds=0.5
-    )
+    script_driver_result(redfish_cluster, "on", REJECTED_CODE, "stopped before a command was sent", seconds=0.5)
     claim = redfish_cluster.create_claim()
     redfish_cluster.until("running", lambda: redfish_cluster.scripts.runs, within=30, step=0.1)
     redfish_cluster.delete_claim(claim)
@@ -126,9 +127,7 @@ def test_cancelled_startup_with_unknown_driver_result_is_followed_by_shutdown(re
 @pytest.mark.exhaustive
 def test_unreachable_machine_that_never_booted_gets_one_shutdown_attempt(redfish_cluster):
     redfish_cluster.make_unbootable("m")
-    script_driver_result(
-        redfish_cluster, "off", UNREACHABLE_CODE, "no response: ssh: the machine did not respond for 30s"
-    )
+    script_driver_result(redfish_cluster, "off", ExitCode.UNREACHABLE, "ssh: the machine did not respond for 30s")
     claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=900)
     redfish_cluster.until("finalizer removed", lambda: not redfish_cluster.refetch(claim).committed, within=300)
@@ -142,7 +141,7 @@ def test_unreachable_machine_that_never_booted_gets_one_shutdown_attempt(redfish
 
 def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(redfish_cluster):
     redfish_cluster.make_unbootable("m")
-    script_driver_result(redfish_cluster, "off", UNREACHABLE_CODE, "no response")
+    script_driver_result(redfish_cluster, "off", ExitCode.UNREACHABLE, "no response")
     claim = redfish_cluster.create_claim()
     redfish_cluster.until(
         "command sent",
@@ -157,7 +156,7 @@ def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(re
 @pytest.mark.exhaustive
 def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
     claim = redfish_cluster.claim_and_wait_until_ready()
-    script_driver_result(redfish_cluster, "off", REJECTED_CODE, "refused: the BMC does not support GracefulShutdown")
+    script_driver_result(redfish_cluster, "off", REJECTED_CODE, "the BMC does not support GracefulShutdown")
     redfish_cluster.delete_claim(claim)
     redfish_cluster.until(
         "attempt limit reached",
@@ -310,6 +309,15 @@ def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
     assert ProbeRecord.read(redfish_cluster.slot()).trigger == "2"
 
 
+def test_machine_details_show_the_result_of_a_driver_as_a_sentence(redfish_cluster):
+    cluster = redfish_cluster
+    cluster.claim_and_wait_until_ready()
+    pool = read_pool_snapshot(cluster.client, "lab", cluster.clock)
+    reader = MachineDetailReader(cluster.client, cluster.clock, cluster.settings, ScheduleStateCache(), ())
+    (job,) = reader.read(find_machine(pool, "lab", "m"), pool).jobs
+    assert job.message.startswith("on: redfish: the machine powered on")
+
+
 def test_probe_with_a_transcript_is_kept_until_the_next_probe_or_its_ttl(redfish_cluster):
     def probe(value):
         request_probe(redfish_cluster, value)
@@ -331,7 +339,11 @@ def test_probe_with_a_transcript_is_kept_until_the_next_probe_or_its_ttl(redfish
 def test_two_contradicting_probes_set_power_mismatch(redfish_cluster):
     claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.set_power_script(
-        "query", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off"
+        "query",
+        "m",
+        code=0,
+        commands_sent=0,
+        result=PowerResult(message="redfish: the machine is off", power_state="off"),
     )
     redfish_cluster.run(400)
     assert probe_count(redfish_cluster) == 1
@@ -368,7 +380,7 @@ def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval
         cluster.start()
         cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
         cluster.set_power_script("on", "m")
-        script_driver_result(cluster, "query", 0, f"{answer}: redfish: the machine is {answer}")
+        script_driver_result(cluster, "query", 0, f"redfish: the machine is {answer}", power_state=answer)
         ready_at = cluster.refetch(cluster.claim_and_wait_until_ready()).status.ready_at
         if downtime:
             cluster.kill_operator()
@@ -389,7 +401,7 @@ def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, k
         cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
         for action in ("on", "off"):
             cluster.set_power_script(action, "m")
-        script_driver_result(cluster, "query", 0, f"{answer}: redfish: the machine is {answer}")
+        script_driver_result(cluster, "query", 0, f"redfish: the machine is {answer}", power_state=answer)
         claim = cluster.claim_and_wait_until_ready()
         cluster.delete_claim(claim)
         cluster.run(200)
@@ -429,7 +441,7 @@ def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish
 def test_probe_without_response_fails_only_while_the_node_is_running(redfish_cluster, running, outcome):
     if running:
         redfish_cluster.claim_and_wait_until_ready()
-    script_driver_result(redfish_cluster, "query", 15, "no response: ssh: the machine does not respond")
+    script_driver_result(redfish_cluster, "query", 15, "ssh: the machine does not respond")
     request_probe(redfish_cluster, "1")
     redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).result, within=30)
     assert ProbeRecord.read(redfish_cluster.slot()).outcome == outcome
@@ -541,7 +553,7 @@ def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, confi
     cluster.add_machine(slot={**redfish_slot_spec("m"), "power": power})
     cluster.set_power_script("on", "m")
     cluster.claim_and_wait_until_ready()
-    script_driver_result(cluster, "query", 0, "done: wakeOnLan: 10.0.0.31 has the MAC address 52:54:00:12:34:ab")
+    script_driver_result(cluster, "query", 0, "wakeOnLan: found", mac_address="52:54:00:12:34:ab")
     probe_request = {"annotations": {names.ANNOTATION_PROBE: f"{MAC_PROBE_PREFIX}1"}}
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": probe_request}))
     cluster.until("answered", lambda: ProbeRecord.read(cluster.slot()).answer, within=30)
@@ -590,18 +602,18 @@ def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("code", "message", "power", "shutdowns"),
+    ("code", "state", "label", "power", "shutdowns"),
     [
-        (0, "on: redfish: powered on", ("True", "DeviceReportsOn"), 0),
-        (0, "off: redfish: still off", ("False", "DeviceReportsOff"), 0),
-        (CREDENTIALS_CODE, "credentials: rejected", ("Unknown", "NotQueried"), 0),
-        (UNCONFIRMED_CODE, "not confirmed: no answer", ("Unknown", "NotConfirmed"), 1),
+        (0, "on", "on", ("True", "DeviceReportsOn"), 0),
+        (0, "off", "off", ("False", "DeviceReportsOff"), 0),
+        (CREDENTIALS_CODE, None, "authentication failed", ("Unknown", "NotQueried"), 0),
+        (UNCONFIRMED_CODE, None, "not confirmed", ("Unknown", "NotConfirmed"), 1),
     ],
 )
 def test_driver_result_sets_the_power_condition_and_decides_on_a_shutdown(
-    redfish_cluster, code, message, power, shutdowns
+    redfish_cluster, code, state, label, power, shutdowns
 ):
-    script_driver_result(redfish_cluster, "on", code, message)
+    script_driver_result(redfish_cluster, "on", code, "redfish: a text", power_state=state)
     redfish_cluster.set_power_script("off", "m", hangs=True)
     redfish_cluster.run(1)
     assert power_condition(redfish_cluster) == ("Unknown", "NotQueried")
@@ -612,6 +624,9 @@ def test_driver_result_sets_the_power_condition_and_decides_on_a_shutdown(
     redfish_cluster.restart()
     redfish_cluster.run(1)
     (found,) = (entry for entry in redfish_cluster.slot().status.conditions if entry.type == SlotCondition.POWER)
-    assert (found.status, found.reason, found.message) == (*power, f"Job {claim.name}-startup: {message}")
+    assert (found.status, found.reason, found.message) == (
+        *power,
+        f"Job {claim.name}-startup: {label}: redfish: a text",
+    )
     assert not code or redfish_cluster.refetch(claim).status.message == found.message
     assert redfish_cluster.slot().status.observed_generation == 1

@@ -9,6 +9,7 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.monitoring.energy import energy_families
+from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import TransportError
 from homelab_autoscaler.views.energy import EnergyPeriod, claim_figures, slot_energy
 
@@ -62,8 +63,9 @@ def scrape(cluster):
 
 def set_meter_readings(cluster, first, last):
     for action, total in (("on", first), ("off", last)):
-        reading = "" if total is None else f" [meter {total:.3f} Wh]"
-        cluster.set_power_script(action, "m", termination_message=f"{action}: switched{reading}")
+        cluster.set_power_script(
+            action, "m", result=PowerResult(message="switched", power_state=action, watt_hours=total)
+        )
 
 
 def run_power_cycle(cluster, each_step=lambda: None):

@@ -10,6 +10,7 @@ from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -24,7 +25,9 @@ POWER = {"startup": {"plug": PLUG}, "shutdown": {"sequence": [{"ssh": SSH}, {"pl
 def claim(cluster):
     """The claim of a running machine whose startup Job has verified the meter."""
     cluster.add_machine(slot={"startupPodSpec": None, "shutdownPodSpec": None, "power": POWER}, boot_seconds=2)
-    cluster.set_power_script("on", "m", termination_message=f"on: plug: on [meter verified {METER}] [meter 1.000 Wh]")
+    cluster.set_power_script(
+        "on", "m", result=PowerResult(message="plug: on", power_state="on", verified_meters=[METER])
+    )
     ready = cluster.claim_and_wait_until_ready()
     assert cluster.slot().status.meters.verified == [METER]
     return ready
@@ -36,19 +39,18 @@ def shutdown_requests(cluster):
     return [PowerRequest.from_json(template_annotations(job)[names.ANNOTATION_POWER_REQUEST]) for job in jobs]
 
 
-def probe(cluster, trigger, message):
-    cluster.set_power_script("query", "m", commands_sent=0, termination_message=message)
+def probe(cluster, trigger, state, **fields):
+    result = PowerResult(message=f"plug: the machine is {state}", power_state=state, **fields)
+    cluster.set_power_script("query", "m", commands_sent=0, result=result)
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_PROBE: trigger}}}))
-    cluster.until(
-        "answered", lambda: ProbeRecord.read(cluster.slot()).answer.startswith(message.partition(" [")[0]), within=60
-    )
+    cluster.until("answered", lambda: ProbeRecord.read(cluster.slot()).power_state == state, within=60)
 
 
 @pytest.mark.matrix
 @pytest.mark.parametrize("crashes_before_write", [True, False])
 def test_retry_does_not_trust_a_meter_that_the_failed_job_found_unreliable(cluster, claim, crashes_before_write):
-    message = "not confirmed: plug: power was not removed [meter unreliable]"
-    cluster.set_power_script("off", "m", commands_sent=0, code=14, termination_message=message)
+    result = PowerResult(message="plug: power was not removed", meter_unreliable=True)
+    cluster.set_power_script("off", "m", commands_sent=0, code=14, result=result)
     hook = RequestHook(
         cluster,
         lambda _method, _target, body: b'"withdrawnAt"' in (body or b""),
@@ -65,12 +67,12 @@ def test_retry_does_not_trust_a_meter_that_the_failed_job_found_unreliable(clust
 
 @pytest.mark.usefixtures("claim")
 def test_probe_clears_the_record_while_the_node_is_ready_and_can_restore_it(cluster):
-    probe(cluster, "1", "off: plug: the machine is off")
+    probe(cluster, "1", "off")
     assert cluster.slot().status.meters.verified == []
     cluster.kill_operator()
     cluster.start()
     cluster.run(20)
     assert cluster.slot().status.meters.verified == [], "the older startup Job does not restore the record"
-    probe(cluster, "2", f"on: plug: the machine is on [meter verified {METER}] [meter 60.0 W]")
+    probe(cluster, "2", "on", verified_meters=[METER])
     request = build_power_command(cluster.slot(), PowerAction.ON, "image").request
     assert (request.verified_meters, request.machine_ports) == ((METER,), (("machine", 22),))

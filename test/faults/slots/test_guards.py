@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle.guards import startup as startup_guards
 from homelab_autoscaler.lifecycle.guards import table
 from homelab_autoscaler.lifecycle.guards.base import Blocked
 from homelab_autoscaler.phase import Operation
-from homelab_autoscaler.power.request import UNREACHABLE_CODE
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.views.detail import MachineDetailReader
@@ -396,7 +396,7 @@ def check_never_booted(cluster, operation):
     restart_with(cluster, power_off_wait=5)
     cluster.add_machine(slot=redfish_slot_spec("m"), never_boots=True)
     cluster.set_power_script(
-        "off", "m", commands_sent=0, code=UNREACHABLE_CODE, seconds=2, termination_message="unreachable"
+        "off", "m", commands_sent=0, code=ExitCode.UNREACHABLE, seconds=2, result=PowerResult(message="unreachable")
     )
     claim = cluster.create_claim()
     cluster.until("the startup Job ends", lambda: any(job.finished for job in cluster.jobs()))

@@ -7,8 +7,8 @@ from devices.scripted import ScriptedServer
 from devices.ssh import SshMachine
 from driver_pages import PageSlot
 
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 ON, FORCE_OFF, GRACEFUL_OFF = 2, 8, 12
 STATUS = "CIM_AssociatedPowerManagementService"

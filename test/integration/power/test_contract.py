@@ -6,9 +6,9 @@ from devices.hostile import ECHOING_DEVICES, leaked
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power import switching
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
 

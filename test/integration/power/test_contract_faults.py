@@ -17,9 +17,9 @@ from devices.snmp import LiebertPdu, PoeSwitch
 from devices.ssh import SshMachine
 
 from homelab_autoscaler.power import switching
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
 

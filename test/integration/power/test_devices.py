@@ -11,9 +11,9 @@ from typer.testing import CliRunner
 
 from homelab_autoscaler.cli.commands.power import app
 from homelab_autoscaler.power import run, switching
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import ExitCode
 
 
 def test_redfish_falls_back_to_the_power_button_for_shutdown(runner, tmp_path):

@@ -8,9 +8,9 @@ from devices.ssh import SshMachine
 from driver_pages import PageSlot
 
 from homelab_api.drivers import Plug
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import home_assistant
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 BUTTON = {"entity": "button.rack_1", "stateEntity": "binary_sensor.rack_1", "offEffect": "shutdown"}
 POWER = "sensor.rack_1_power"

@@ -22,7 +22,7 @@ from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 from runtime_helpers import eventually
 
-from homelab_autoscaler.power.driver import ConnectError, CredentialsError, ExitCode, PowerError, UnconfirmedError
+from homelab_autoscaler.power.driver import ConnectError, CredentialsError, PowerError, UnconfirmedError
 from homelab_autoscaler.power.drivers import driver_class, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
 from homelab_autoscaler.power.request import (
@@ -33,6 +33,7 @@ from homelab_autoscaler.power.request import (
     PowerAction,
     PowerRequest,
 )
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.power.transport import tls
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 
@@ -293,7 +294,7 @@ def run_job(runner, folder, script, step, *, debug=False):
     }
     command = [sys.executable, "-c", script]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=90, check=False)
-    return done.stdout, done.stderr, (folder / "message").read_text()
+    return done.stdout, done.stderr, PowerResult.parse((folder / "message").read_text()).describe(done.returncode)
 
 
 @pytest.mark.exhaustive

@@ -13,9 +13,9 @@ from driver_pages import PageCommand, PageSlot, PageYaml
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers.http import HttpDriver
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import ExitCode
 
 COMMANDS = {"powerOn": {"path": "/on"}, "powerOff": {"path": "/off"}, "offEffect": "shutdown"}
 STATUS = {"path": "/state", "onValues": ["on", "true", "1"], "offValues": ["off", "false", "0"]}

@@ -6,8 +6,8 @@ import pytest
 from devices.http import Redfish
 from devices.sushy import SushyBmc
 
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 
 def test_bmc_without_a_free_session_is_retried(runner, tmp_path):

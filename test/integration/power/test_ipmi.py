@@ -12,8 +12,8 @@ from devices.scripted import ipmi_bmc, serving
 from driver_pages import PageCommand, PageSlot, run_shell
 
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 
 @pytest.fixture

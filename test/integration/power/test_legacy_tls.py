@@ -17,8 +17,8 @@ from devices.scripted import serving
 from driver_pages import PageCommand
 
 from homelab_autoscaler.cli.init.discovery import certificate_fingerprint
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 from kube_sandbox.net import free_port
 
 pytestmark = pytest.mark.partners

@@ -6,9 +6,8 @@ from devices.http import Shelly, ShellyGen1, Tasmota
 from devices.ssh import SshMachine
 
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 
 
 def run_and_read_meter(runner, plug, action, timeout=300, **changes):
@@ -17,24 +16,20 @@ def run_and_read_meter(runner, plug, action, timeout=300, **changes):
         PowerRequest(action, (DriverStep("plug", {**plug.settings(), **changes}),), timeout), context
     )
     assert code is ExitCode.DONE, text
-    return MeterReading.from_message(run.termination_message(code, text * 100, context))
+    result = PowerResult.parse(run.build_result(code, text * 100, context).serialize())
+    return result.watts, result.watt_hours
 
 
 @pytest.mark.parametrize(("kind", "total"), [(ShellyGen1, 2.0), (Shelly, 1.5), (Tasmota, 3100), (HomeAssistant, 1250)])
 def test_every_job_reports_total_energy_and_a_query_also_reports_watts(runner, tmp_path, kind, total):
     with kind(tmp_path) as plug:
-        assert run_and_read_meter(runner, plug, PowerAction.ON) == MeterReading(None, total)
-        assert run_and_read_meter(runner, plug, PowerAction.QUERY) == MeterReading(60, total)
+        assert run_and_read_meter(runner, plug, PowerAction.ON) == (None, total)
+        assert run_and_read_meter(runner, plug, PowerAction.QUERY) == (60, total)
 
 
 def test_meter_failure_does_not_fail_the_job(runner, tmp_path):
     with HomeAssistant(tmp_path) as plug:
-        assert run_and_read_meter(runner, plug, PowerAction.ON, energyEntity="sensor.nobody") == MeterReading()
-
-
-@pytest.mark.parametrize("nonsense", [float("nan"), float("inf"), -1.0, 1e11, 1e300])
-def test_implausible_values_are_omitted(nonsense):
-    assert MeterReading.from_message("on: so" + MeterReading(nonsense, 7).message_suffix()) == MeterReading(None, 7)
+        assert run_and_read_meter(runner, plug, PowerAction.ON, energyEntity="sensor.nobody") == (None, None)
 
 
 def test_meter_is_not_read_when_less_than_45_seconds_remain(runner, tmp_path):
@@ -45,17 +40,9 @@ def test_meter_is_not_read_when_less_than_45_seconds_remain(runner, tmp_path):
         assert (
             run_and_read_meter(runner, plug, PowerAction.QUERY, timeout=55)
             == run_and_read_meter(runner, plug, PowerAction.QUERY, timeout=56)
-            == MeterReading()
+            == (None, None)
         )
-        assert run_and_read_meter(runner, plug, PowerAction.QUERY, timeout=57) == MeterReading(0, 1.5)
-
-
-def test_termination_message_is_cut_to_900_printable_characters_and_keeps_the_reading(runner):
-    context = runner.context({})
-    context.meter = MeterReading(60)
-    assert (
-        run.termination_message(ExitCode.DONE, "\a" + "x" * 999, context) == "done:  " + "x" * 878 + " [meter 60.0 W]"
-    )
+        assert run_and_read_meter(runner, plug, PowerAction.QUERY, timeout=57) == (0, 1.5)
 
 
 @pytest.mark.exhaustive

@@ -13,9 +13,10 @@ from devices.ssh import SshMachine
 from driver_pages import PAGES, PageCommand, PageSlot
 
 from homelab_autoscaler.power import switching
-from homelab_autoscaler.power.driver import ConnectError, DeviceState, ExitCode, NoMeterError
+from homelab_autoscaler.power.driver import ConnectError, DeviceState, NoMeterError
 from homelab_autoscaler.power.drivers import mqtt
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.power.transport import mqtt_client
 
 pytestmark = pytest.mark.partners

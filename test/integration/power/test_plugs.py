@@ -9,9 +9,10 @@ from devices.scripted import ScriptedServer
 from devices.ssh import SshMachine
 from driver_pages import PageCommand, PageSlot
 
-from homelab_autoscaler.power.driver import ExitCode, NoMeterError
+from homelab_autoscaler.power.driver import NoMeterError
 from homelab_autoscaler.power.drivers.plug import PlugDriver
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 ON, OFF = {"ison": True}, {"ison": False}
 NO_METER = "no meter"

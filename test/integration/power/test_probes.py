@@ -12,15 +12,16 @@ from devices.talos import TalosMachine
 
 from homelab_autoscaler.install.machine_setup import ssh_commands
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import DriverContext, ExitCode
+from homelab_autoscaler.power.driver import DriverContext
 from homelab_autoscaler.power.drivers import talos
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import ExitCode
 
 
 def probe(context, *steps):
-    """Return the exit code and the termination message."""
+    """Return the exit code and the result."""
     code, text = run.execute_request(PowerRequest(PowerAction.QUERY, steps, 120), context)
-    return code, run.termination_message(code, text, context)
+    return code, run.build_result(code, text, context)
 
 
 def probe_device(runner, device, secrets=None, **settings):
@@ -34,37 +35,37 @@ def probe_device(runner, device, secrets=None, **settings):
 )
 def test_probe_does_not_trigger_a_forced_command(runner, tmp_path, command, forced_by):
     with OpenSshMachine(tmp_path, forced_by) as host:
-        code, message = probe_device(runner, host, user="nobody", command=command)
-        assert (code, host.commands()) == (ExitCode.DONE, []), message
-        assert INCOMPLETE_MARKER in message
+        code, result = probe_device(runner, host, user="nobody", command=command)
+        assert (code, host.commands()) == (ExitCode.DONE, []), result
+        assert result.probe_incomplete
 
 
 @pytest.mark.partners
 def test_probe_reports_a_key_that_is_not_authorized(runner, tmp_path):
     with OpenSshMachine(tmp_path) as host:
-        code, message = probe_device(runner, host, host.wrong_secrets)
+        code, result = probe_device(runner, host, host.wrong_secrets)
     assert code is ExitCode.CREDENTIALS
-    assert "authorized_keys" in message
+    assert "authorized_keys" in result.message
 
 
 @pytest.mark.parametrize("user", ["root", "admin"])
 @pytest.mark.requirement("SEC-708")
 def test_probe_opens_no_session(runner, tmp_path, user):
     with SshMachine(tmp_path) as host:
-        code, message = probe_device(runner, host, user=user)
+        code, result = probe_device(runner, host, user=user)
         assert (code, host.received_commands) == (ExitCode.DONE, [])
-        assert (INCOMPLETE_MARKER in message) == (user != "root")
+        assert result.probe_incomplete == (user != "root")
 
 
 def test_probe_names_a_missing_secret_or_key(runner, tmp_path):
     with SshMachine(tmp_path) as host:
         step = DriverStep("ssh", host.settings())
-        code, message = probe(DriverContext([tmp_path / "missing" / "device"], runner.clock), step)
+        code, result = probe(DriverContext([tmp_path / "missing" / "device"], runner.clock), step)
         assert code is ExitCode.SETTING
-        assert 'Secret "device" does not exist' in message
-        code, message = probe(runner.context({"id_ed25519": "under-the-wrong-key"}), step)
+        assert 'Secret "device" does not exist' in result.message
+        code, result = probe(runner.context({"id_ed25519": "under-the-wrong-key"}), step)
         assert code is ExitCode.SETTING
-        assert 'no key "ssh-privatekey", only id_ed25519' in message
+        assert 'no key "ssh-privatekey", only id_ed25519' in result.message
 
 
 @pytest.mark.parametrize(("bmc_reports_on", "expected"), [(False, ExitCode.DONE), (True, ExitCode.UNREACHABLE)])
@@ -73,17 +74,17 @@ def test_unreachable_ssh_server_is_a_failure_unless_the_machine_is_off(runner, t
         host.stop()
         bmc.machine.on = bmc_reports_on
         steps = DriverStep("ssh", host.settings()), DriverStep("redfish", bmc.settings())
-        code, message = probe(runner.context(host.secrets | bmc.secrets), *steps)
+        code, result = probe(runner.context(host.secrets | bmc.secrets), *steps)
     assert code is expected
-    assert (message.startswith("off:") and INCOMPLETE_MARKER in message) == (not bmc_reports_on)
+    assert (result.power_state == "off" and result.probe_incomplete) == (not bmc_reports_on)
 
 
 @pytest.mark.parametrize(("role", "expected"), [("os:operator", ExitCode.DONE), ("os:reader", ExitCode.CREDENTIALS)])
 def test_talos_probe_checks_the_role_of_the_certificate(runner, tmp_path, monkeypatch, role, expected):
     with TalosMachine(tmp_path, role=role) as machine:
         monkeypatch.setattr(talos, "_PORT", machine.port)
-        code, message = probe_device(runner, machine)
-        assert (code, machine.commands()) == (expected, []), message
+        code, result = probe_device(runner, machine)
+        assert (code, machine.commands()) == (expected, []), result
 
 
 @pytest.mark.partners

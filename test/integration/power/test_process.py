@@ -14,7 +14,7 @@ import pytest
 from devices.http import PASSWORD, Redfish
 
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import DriverContext, ExitCode
+from homelab_autoscaler.power.driver import DriverContext
 from homelab_autoscaler.power.request import (
     ENV_MESSAGE_PATH,
     ENV_REQUEST,
@@ -24,6 +24,7 @@ from homelab_autoscaler.power.request import (
     PowerAction,
     PowerRequest,
 )
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 
 COMMAND = [Path(sys.executable).with_name("homelab-autoscaler"), "power", "run"]
 
@@ -51,8 +52,8 @@ def test_job_powers_on_and_writes_the_termination_message(bmc):
     done = subprocess.run(COMMAND, env=variables, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (ExitCode.DONE, "")
     assert bmc.commands() == ["on"]
-    assert message.read_text() == done.stdout.strip()
-    assert message.read_text().startswith("on: redfish: the machine powered on")
+    assert PowerResult.parse(message.read_text()).power_state == "on"
+    assert done.stdout.startswith("on: redfish: the machine powered on")
     assert PASSWORD not in done.stdout
 
 
@@ -122,7 +123,7 @@ def test_transcript_is_in_the_log_while_the_device_hangs_and_survives_a_signal(b
 
 @pytest.fixture
 def main(bmc, capsys):
-    """Run a Job in this process. Return its exit code and termination message."""
+    """Run a Job in this process. Return its exit code and its termination message as a sentence."""
 
     def call(request, *, token="lease/1/claim", **options):
         variables, message = environment(bmc, **{ENV_REQUEST: request, ENV_UNSUSPEND_TOKEN: token})
@@ -132,8 +133,9 @@ def main(bmc, capsys):
         finally:
             for number, handler in handlers.items():
                 signal.signal(number, handler)
-        assert capsys.readouterr().out == message.read_text() + "\n"
-        return code, message.read_text()
+        line = PowerResult.parse(message.read_text()).describe(code)
+        assert capsys.readouterr().out == f"{line}\n"
+        return code, line
 
     return call
 

@@ -16,10 +16,11 @@ from pyasn1.codec.ber import decoder, encoder
 from pysnmp.proto.api import v2c
 from runtime_helpers import eventually
 
-from homelab_autoscaler.power.driver import ExitCode, PowerError
+from homelab_autoscaler.power.driver import PowerError
 from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.meter import PowerDraw
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 SECRET = {"username": "user", "password": PASSWORD, "token": PASSWORD, "tokenId": "id", "community": PASSWORD}
 

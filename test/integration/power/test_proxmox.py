@@ -7,8 +7,8 @@ from devices.proxmox import Proxmox
 from driver_pages import PageCommand, PageSlot, shell_commands
 from fakepve.pytest_plugin import _fakepve_pki, fakepve  # noqa: F401 - fixtures
 
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 LOCK_TIMEOUT = "can't lock file '/var/lock/qemu-server/lock-101.conf' - got timeout"
 

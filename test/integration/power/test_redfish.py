@@ -4,8 +4,8 @@ import pytest
 from devices.http import Redfish
 from driver_pages import PageSlot
 
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 SYSTEMS, SYSTEM, RESET, TASK = "/redfish/v1/Systems", Redfish.path, f"{Redfish.path}/Actions/Reset", "/Tasks/1"
 

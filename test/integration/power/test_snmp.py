@@ -9,10 +9,11 @@ from devices.snmp import COMMUNITY, CyberPowerPdu, EatonPdu, LiebertPdu, Pdu, Po
 from devices.ssh import SshMachine
 from driver_pages import PageCommand, PageSlot
 
-from homelab_autoscaler.power.driver import DeviceState, ExitCode, NoMeterError
+from homelab_autoscaler.power.driver import DeviceState, NoMeterError
 from homelab_autoscaler.power.drivers.snmp import SnmpDriver
 from homelab_autoscaler.power.meter import PowerDraw
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.power.transport import snmp_client
 
 pytestmark = [

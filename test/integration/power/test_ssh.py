@@ -7,9 +7,10 @@ from devices.openssh import DropbearMachine, OpenSshMachine
 from devices.ssh import SshMachine
 from driver_pages import PageCommand, PageSlot
 
-from homelab_autoscaler.power.driver import DeviceState, ExitCode
+from homelab_autoscaler.power.driver import DeviceState
 from homelab_autoscaler.power.drivers.ssh import SshDriver
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import ExitCode
 
 ENDINGS = {
     "TERM": "kill -TERM $$",

@@ -11,8 +11,8 @@ from driver_pages import PageCommand, PageSlot, run_shell
 from installed.cluster import kubectl
 
 from homelab_autoscaler.power import run
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 
 @pytest.fixture

@@ -17,9 +17,9 @@ from driver_pages import PageCommand, PageSlot, run_shell
 from installed.cluster import kubectl
 
 from homelab_autoscaler.power import switching
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 PROXIED = {"node": "10.0.0.37", "endpoints": ["127.0.0.1"]}
 KEYS = {"ECDSA": lambda: ec.generate_private_key(ec.SECP256R1()), "RSA": lambda: rsa.generate_private_key(65537, 2048)}

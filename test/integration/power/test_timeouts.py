@@ -10,9 +10,9 @@ from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
 from homelab_autoscaler.power import switching
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 SHORT_TIMEOUT = 0.05
 

@@ -9,9 +9,9 @@ import grpc
 import pytest
 from devices.talos import TalosMachine
 
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.power.transport.tls import ConnectionLostError, unary_call
 
 EMPTY_SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"

@@ -12,8 +12,8 @@ import pytest
 from devices.ssh import SshMachine
 from driver_pages import PageSlot
 
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import ExitCode
 
 pytestmark = pytest.mark.partners
 

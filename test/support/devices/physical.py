@@ -22,6 +22,7 @@ from homelab_autoscaler.power.driver import (
 )
 from homelab_autoscaler.power.meter import MeterVerdict, PowerDraw
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import PowerResult
 
 RUNNING_WATTS, STANDBY_WATTS, THRESHOLD = 60.0, 2.0, 8
 FIRMWARE_SECONDS = 20
@@ -102,7 +103,7 @@ class World:
         self.now += seconds
 
     def run(self, action, *steps, verified=False, sees_ssh_port=True, timeout=300):
-        """Run a Job. Return its exit code, its termination message, and the verdict that the operator reads."""
+        """Run a Job. Return its exit code, its message for users, and the verdict that the operator reads."""
         ports = (SSH.machine_port,) if action is PowerAction.ON and sees_ssh_port else ()
         request = PowerRequest(
             action, steps, timeout, verified_meters=(METERED.meter_id,) if verified else (), machine_ports=ports
@@ -114,8 +115,11 @@ class World:
             patch.object(evidence.socket, "create_connection", self._connect),
         ):
             code, text = run.execute_request(request, context)
-        message = run.termination_message(code, text, context)
-        return code, message, MeterVerdict.from_message(message)
+        result = PowerResult.parse(run.build_result(code, text, context).serialize())
+        verdict = MeterVerdict(
+            set() if result.meter_unreliable else set(result.verified_meters), result.meter_unreliable
+        )
+        return code, result.describe(code), verdict
 
     def _connect(self, *_):
         state = self.network_state()

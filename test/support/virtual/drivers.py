@@ -21,10 +21,11 @@ from aiohttp import StreamReader
 from aiohttp.test_utils import make_mocked_request
 
 from homelab_api import names
-from homelab_autoscaler.power.driver import DriverContext, ExitCode, StoppedError
+from homelab_autoscaler.power.driver import DriverContext, StoppedError
 from homelab_autoscaler.power.drivers import redfish
 from homelab_autoscaler.power.request import PowerRequest
-from homelab_autoscaler.power.run import execute_request, termination_message
+from homelab_autoscaler.power.result import ExitCode
+from homelab_autoscaler.power.run import build_result, execute_request
 from homelab_autoscaler.power.transport.http_client import DeviceClient
 from kube_sandbox.kubelet.runtime import ContainerExit
 
@@ -137,7 +138,7 @@ class DriverRun:
             return
         except Exception as error:  # noqa: BLE001 - the Job's entry point does the same
             code, text = ExitCode.UNCONFIRMED, f"the driver failed: {error!r}"
-        self._bridge.calls.put(("end", (int(code), termination_message(code, text, context))))
+        self._bridge.calls.put(("end", (int(code), build_result(code, text, context).serialize())))
 
     async def _serve_calls(self) -> None:
         call_count = 0

@@ -12,6 +12,7 @@ from virtual.drivers import SIGKILL_EXIT_CODE, DriverRun, power_request_of
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.power.result import PowerResult
     from homelab_simulation.machines.companion import MachineRoom
     from kube_sandbox.clock import SandboxClock
 
@@ -27,7 +28,7 @@ class PowerScript:
         hangs: It never exits and ignores SIGTERM.
         image_missing: It never starts because of ImagePullBackOff.
         kubelet_error: An error that the kubelet gets when it prepares the pod or starts the container.
-        termination_message: What it reports on exit. If set, it exits with its own code instead of 137 when stopped.
+        result: What a power driver reports. If set, it exits with its own code instead of 137 when stopped.
         killed_after: Run the real power driver and kill it after this many sleeps and requests.
     """
 
@@ -37,7 +38,7 @@ class PowerScript:
     hangs: bool = False
     image_missing: bool = False
     kubelet_error: NotReadyYetError | StartError | None = None
-    termination_message: str = ""
+    result: PowerResult | None = None
     killed_after: int | None = None
 
 
@@ -115,7 +116,8 @@ class _ScriptRun:
     def __init__(self, clock: SandboxClock, script: PowerScript, code: int) -> None:
         self._clock = clock
         self._script = script
-        self._stop_code = code if script.termination_message else SIGKILL_EXIT_CODE
+        self._stop_code = code if script.result else SIGKILL_EXIT_CODE
+        self._message = script.result.serialize() if script.result else ""
         self._exit: asyncio.Future[ContainerExit] = asyncio.get_running_loop().create_future()
         self.timer: asyncio.Task[None] | None = None
         if not script.hangs:
@@ -124,7 +126,7 @@ class _ScriptRun:
     async def _exit_after(self, seconds: float, code: int) -> None:
         await self._clock.sleep(seconds)
         if not self._exit.done():
-            self._exit.set_result(ContainerExit(code, self._clock.now(), message=self._script.termination_message))
+            self._exit.set_result(ContainerExit(code, self._clock.now(), message=self._message))
 
     async def wait(self) -> ContainerExit:
         return await asyncio.shield(self._exit)
@@ -135,6 +137,4 @@ class _ScriptRun:
         if self.timer is not None:
             self.timer.cancel()
         if not self._exit.done():
-            self._exit.set_result(
-                ContainerExit(self._stop_code, self._clock.now(), message=self._script.termination_message)
-            )
+            self._exit.set_result(ContainerExit(self._stop_code, self._clock.now(), message=self._message))

@@ -9,10 +9,10 @@ from hypothesis import Phase, assume, given, settings
 from hypothesis import strategies as st
 
 from homelab_autoscaler.power import evidence
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.evidence import Evidence, MeterHistory
 from homelab_autoscaler.power.meter import MeterVerdict, PowerDraw, plausible_watts
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.power.result import ExitCode
 
 NEVER = math.inf
 OFF = Machine(started_at=NEVER)

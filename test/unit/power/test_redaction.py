@@ -13,10 +13,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.power.redaction import MAX_QUOTE_LENGTH, REDACTED, WITHHELD, Redactor
 from homelab_autoscaler.power.replies import decode_body, explanations
-from homelab_autoscaler.power.request import ALREADY_ON_MARKER, INCOMPLETE_MARKER
 
 pytestmark = pytest.mark.requirement("SEC-701")
 
@@ -154,15 +152,9 @@ def test_secret_that_the_job_does_not_know_is_removed_by_its_shape(secret):
 
 
 @pytest.mark.exhaustive
-@given(
-    st.lists(
-        st.text(st.characters(max_codepoint=255))
-        | st.sampled_from([ALREADY_ON_MARKER, INCOMPLETE_MARKER, " [meter 5.0 W]", "word " * 200])
-    )
-)
-def test_quote_is_one_short_line_without_markup_or_markers(texts):
+@given(st.lists(st.text(st.characters(max_codepoint=255)) | st.sampled_from([" [a link]", "word " * 200])))
+def test_quote_is_one_short_line_without_markup(texts):
     line = Redactor().quote(*texts)
     assert line.isprintable()
     assert len(line) < MAX_QUOTE_LENGTH + 10
     assert not set(line.replace(REDACTED, "")) & set("[]<>`*\\&@")
-    assert MeterReading.from_message(line) == MeterReading()

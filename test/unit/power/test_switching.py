@@ -13,7 +13,6 @@ from homelab_autoscaler.power.driver import (
     ConnectError,
     CredentialsError,
     DeviceState,
-    ExitCode,
     NotSupportedError,
     StoppedError,
     UnconfirmedError,
@@ -21,6 +20,7 @@ from homelab_autoscaler.power.driver import (
 )
 from homelab_autoscaler.power.evidence import Evidence, ForceOffPolicy
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import ExitCode
 from homelab_autoscaler.power.switching import PowerSwitcher
 
 DEADLINE = 290.0

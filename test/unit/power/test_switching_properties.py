@@ -18,11 +18,11 @@ from homelab_autoscaler.power.driver import (
     DeviceUnavailableError,
     Driver,
     DriverContext,
-    ExitCode,
     StoppedError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.request import NOTHING_SENT_CODES, DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
+from homelab_autoscaler.power.result import NOTHING_SENT_CODES, ExitCode
 
 ON, OFF = DeviceState.ON, DeviceState.OFF
 RESULT_OF = {DeviceState.POWERING_ON: ON, DeviceState.POWERING_OFF: OFF}

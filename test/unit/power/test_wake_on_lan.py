@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from homelab_autoscaler.power.driver import DriverContext, ExitCode, SettingError, StoppedError
+from homelab_autoscaler.power.driver import DriverContext, SettingError, StoppedError
 from homelab_autoscaler.power.drivers.wake_on_lan import PACKET_COUNT, WakeRoute, WakeTarget, magic_packet, routes_to
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
-from homelab_autoscaler.power.run import execute_request
+from homelab_autoscaler.power.result import ExitCode
+from homelab_autoscaler.power.run import build_result, execute_request
 from homelab_autoscaler.power.transport.network import NetworkInterface, external_interfaces, list_interfaces
 
 MAC = "52:54:00:12:34:56"
@@ -203,6 +204,13 @@ def test_probe_reports_why_no_mac_address_was_found(address, message, seconds):
     )
     assert (code, context.command_sent, context.clock.now) == (ExitCode.DONE, False, seconds)
     assert message in text
+
+
+def test_probe_reports_the_mac_address_that_it_found(monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.power.drivers.wake_on_lan.lookup_mac", lambda *_: "52:54:00:00:00:01")
+    context, step = DriverContext((), VirtualClock()), DriverStep("wakeOnLan", {"mac": MAC, "lastAddress": "10.0.0.31"})
+    code, text = execute_request(PowerRequest(PowerAction.QUERY, (step,), 60), context)
+    assert build_result(code, text, context).mac_address == "52:54:00:00:00:01"
 
 
 def test_transcript_shows_the_interfaces_and_where_a_packet_would_go(card):

@@ -9,8 +9,8 @@ import pytest
 
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import DriverStep, PowerAction
+from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
@@ -30,14 +30,15 @@ NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
     ],
 )
 def test_exit_code_shows_whether_command_was_sent(code, sent_nothing, unreachable):
-    driver_exit = DriverExit(int(code), "")
+    driver_exit = DriverExit(int(code), PowerResult())
     assert (driver_exit.sent_nothing, driver_exit.unreachable) == (sent_nothing, unreachable)
 
 
 def test_only_confirmed_result_reports_power_state():
-    assert DriverExit(0, "on: redfish: the machine powered on").reported_power is PowerAction.ON
-    assert DriverExit(0, "done: wakeOnLan: was told to go on").reported_power is None
-    assert DriverExit(14, "on: something").reported_power is None
+    result = PowerResult(power_state="on", already_on=True)
+    assert (DriverExit(0, result).reported_power, DriverExit(0, result).was_already_on) == (PowerAction.ON, True)
+    assert (DriverExit(14, result).reported_power, DriverExit(14, result).was_already_on) == (None, False)
+    assert DriverExit(0, PowerResult(message="on: a text")).reported_power is None
 
 
 def test_unreachable_shutdown_is_not_counted_and_message_is_kept_per_claim():

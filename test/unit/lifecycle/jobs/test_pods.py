@@ -16,11 +16,13 @@ from homelab_autoscaler.lifecycle.jobs.pods import (
     problem_from_status,
     read_driver_exit,
 )
+from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.settings import Settings
 
 TEMPLATE = {"metadata": {"annotations": {names.ANNOTATION_POWER_REQUEST: "{}"}}}
 JOB = Job.from_json({"metadata": {"name": "j", "uid": "job"}, "spec": {"template": TEMPLATE}})
+RESULT = PowerResult(message="redfish: wrong password")
 TIMESTAMP = "2026-03-04T09:00:00Z"
 
 
@@ -137,9 +139,8 @@ def test_newest_warning_is_the_cause(field):
 @pytest.mark.parametrize(
     ("container", "result"),
     [
-        (terminated("power", 11, "wrong\x1b password"), DriverExit(11, "wrong password")),
-        (terminated("power", 0, "x" * 999), DriverExit(0, "x" * 900)),
-        (terminated("power", 137, "not located", "ContainerStatusUnknown"), DriverExit(137, "")),
+        (terminated("power", 11, RESULT.serialize()), DriverExit(11, RESULT)),
+        (terminated("power", 137, "not located", "ContainerStatusUnknown"), DriverExit(137, PowerResult())),
         (unknown_container("power"), None),
         (waiting("ContainerCreating"), None),
         (terminated("other", 1), None),
@@ -150,8 +151,21 @@ def test_driver_result_is_read_from_its_terminated_container(container, result):
     assert read_driver_exit(Job.from_json({"metadata": {"name": "script"}}), pod(container)) is None
 
 
+@pytest.mark.parametrize(
+    ("name", "annotations", "shown"),
+    [
+        ("power", TEMPLATE["metadata"]["annotations"], "authentication failed: redfish: wrong password"),
+        ("before", TEMPLATE["metadata"]["annotations"], RESULT.serialize()),
+        ("power", {}, RESULT.serialize()),
+    ],
+)
+def test_problem_shows_a_driver_result_as_a_sentence_and_script_output_unchanged(name, annotations, shown):
+    failed = pod(terminated(name, 11, RESULT.serialize()), annotations=annotations)
+    assert problem_from_status(failed) == f"Error (exit code 11): {shown}"
+
+
 def test_result_survives_eviction_by_another_thread():
-    listed = SimpleNamespace(items=[pod(terminated("power", 0, "on: redfish"))])
+    listed = SimpleNamespace(items=[pod(terminated("power", 0, RESULT.serialize()))])
     pods = JobPodInspector(SimpleNamespace(list=lambda *_, **__: listed), Settings())
 
     class EvictingLock(nullcontext):
@@ -161,4 +175,4 @@ def test_result_survives_eviction_by_another_thread():
     pods._lock = EvictingLock()
     now = datetime.fromisoformat(TIMESTAMP)
     assert pods.run_status(JOB, now, now) is RunStatus.MAY_HAVE_RUN
-    assert pods.driver_exit(JOB) == DriverExit(0, "on: redfish")
+    assert pods.driver_exit(JOB) == DriverExit(0, RESULT)

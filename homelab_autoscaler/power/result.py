@@ -1,0 +1,110 @@
+"""What a power Job reports to the operator: its exit code, and a JSON object as its termination message.
+
+See docs/design/power-drivers.md.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Annotated, Final, Literal
+
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationError
+
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import KubeModel
+from homelab_autoscaler.power.request import PowerAction
+
+MAX_MESSAGE_LENGTH: Final = 900
+"""In characters. It has room for the explanation of a device."""
+MAX_RESULT_BYTES: Final = 2048
+"""The kubelet keeps 4 KiB of a termination message, and divides 12 KiB equally among the containers of a pod."""
+_MAX_METER_VALUE: Final = 1e11
+
+
+class ExitCode(IntEnum):
+    """Exit code of a power Job. See the table in docs/troubleshooting/power-jobs.md."""
+
+    DONE = 0
+    SETTING = 10
+    CREDENTIALS = 11
+    CONNECTION = 12
+    REJECTED = 13
+    UNCONFIRMED = 14
+    UNREACHABLE = 15
+
+
+NOTHING_SENT_CODES: Final = frozenset(ExitCode) - {ExitCode.DONE, ExitCode.UNCONFIRMED}
+"""The exit codes which guarantee that no command took effect."""
+_LABELS: Final[dict[int, str]] = {
+    ExitCode.DONE: "done",
+    ExitCode.SETTING: "invalid settings",
+    ExitCode.CREDENTIALS: "authentication failed",
+    ExitCode.CONNECTION: "connection failed",
+    ExitCode.REJECTED: "rejected",
+    ExitCode.UNCONFIRMED: "not confirmed",
+    ExitCode.UNREACHABLE: "no response",
+}
+
+
+def _plausible_or_none(value: float | None) -> float | None:
+    return round(abs(value), 3) if value is not None and 0 <= value < _MAX_METER_VALUE else None  # abs() is for -0.0.
+
+
+MeterValue = Annotated[float | None, AfterValidator(_plausible_or_none)]
+MacAddress = Annotated[str, Field(pattern=r"^([0-9a-f]{2}(:[0-9a-f]{2})+)?$")]
+OnOrOff = Literal[PowerAction.ON, PowerAction.OFF]
+
+
+class PowerResult(KubeModel):
+    """The termination message of a power driver. Decisions use the exit code and these fields, never `message`.
+
+    Attributes:
+        message: What happened, for users. For a failure, the cause and the fix.
+        power_state: The state that the device confirmed at the end of a successful Job.
+        already_on: A power-on sent no command, because the device was already on.
+        probe_incomplete: A probe had to leave something unchecked.
+        mac_address: The address that a Wake-on-LAN probe found.
+        watts: The power draw during a probe.
+        watt_hours: The meter's running total, from an unknown start time.
+        verified_meters: The IDs of the meters that measured a running machine for the first time.
+        meter_unreliable: A meter contradicted the state of the machine or its relay. This overrides `verified_meters`.
+    """
+
+    message: Annotated[str, BeforeValidator(lambda text: sanitize_message(str(text), MAX_MESSAGE_LENGTH))] = ""
+    power_state: OnOrOff | None = None
+    already_on: bool = False
+    probe_incomplete: bool = False
+    mac_address: MacAddress = ""
+    watts: MeterValue = None
+    watt_hours: MeterValue = None
+    verified_meters: tuple[str, ...] = ()
+    meter_unreliable: bool = False
+
+    @classmethod
+    def parse(cls, text: str) -> PowerResult:
+        """Read the termination message of a driver's container. An invalid message confirms nothing."""
+        try:
+            return cls.model_validate_json(text[:MAX_RESULT_BYTES], strict=True)
+        except ValidationError:
+            if text.startswith("{") or text.endswith("}"):  # The kubelet can truncate either end.
+                return cls(message="the driver's result cannot be read", probe_incomplete=True, meter_unreliable=True)
+            return cls(message=text, probe_incomplete=True)  # Empty, or an error of the container runtime.
+
+    def serialize(self) -> str:
+        """Return the termination message. Only `message` is shortened to fit `MAX_RESULT_BYTES`."""
+        text = self.model_dump_json(by_alias=True, exclude_defaults=True)
+        if len(text.encode()) <= MAX_RESULT_BYTES or not self.message:
+            return text
+        return self.model_copy(update={"message": self.message[: len(self.message) * 3 // 4]}).serialize()
+
+    @property
+    def text(self) -> str:
+        """The message and the meter's values, for users."""
+        values = ((self.watts, "{:.1f} W"), (self.watt_hours, "{:.3f} Wh"))
+        reading = ", ".join(template.format(value) for value, template in values if value is not None)
+        return f"{self.message} (meter: {reading})" if reading else self.message
+
+    def describe(self, code: int) -> str:
+        """Return `text`, after the confirmed state or the meaning of the exit code."""
+        label = self.power_state if code == ExitCode.DONE and self.power_state else _LABELS.get(code)
+        return f"{label}: {self.text}" if label and self.text else self.text
