@@ -3,13 +3,7 @@
 A *source* is something that requests machines, such as Cluster Autoscaler or a schedule. In the API, the enum of
 sources is named `Call`, and a claim stores its source in `spec.request.call`.
 
-To add a source:
-
-1. Add a member to `Call`. Raise the schema revision, and regenerate the CRDs, the Helm chart and the docs.
-2. Define a `ClaimSource` for the new member in this module, and add it to `SOURCES`.
-3. Write a controller that calls `ClaimFactory.create` and `ClaimFactory.release`.
-
-docs/contributing/extending.md has the full steps and an example.
+docs/contributing/extending.md explains how to add a source.
 """
 
 from __future__ import annotations

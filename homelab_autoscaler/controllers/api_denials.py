@@ -31,10 +31,10 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeClaim
-    from homelab_autoscaler.claim.status import ClaimStatusWriter
-    from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
     from homelab_autoscaler.lifecycle.api_denials import ApiDenial, ApiDenials
-    from homelab_autoscaler.runtime import Clock, EventRecorder, Lister, Request
+    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.runtime import Clock, Request
 
 log = structlog.get_logger(__name__)
 
@@ -45,33 +45,31 @@ _MIN_RETRY_DELAY: Final = 1.0
 class DenialReporter:
     """Maintains the `RequestDenied` condition of slots and claims, and publishes the matching events."""
 
-    def __init__(
-        self,
-        *,
-        denials: ApiDenials,
-        slots: Lister[Node],
-        claims: Lister[NodeClaim],
-        slot_conditions: SlotConditionWriter,
-        claim_status: ClaimStatusWriter,
-        recorder: EventRecorder,
-    ) -> None:
-        self._denials = denials
-        self._slots = slots
-        self._claims = claims
-        self._slot_conditions = slot_conditions
-        self._claim_status = claim_status
-        self._recorder = recorder
+    def __init__(self, deps: Dependencies) -> None:
+        self._deps = deps
+        self._denials = deps.denials
         self._published: dict[DenialKey, frozenset[tuple[str, str]]] = {}
         """The (request, reason) pairs that already have an event, for each slot."""
 
+    def wrap(self, inner: Reconciler, controller: str, key_for: Callable[[Request], DenialKey]) -> Reconciler:
+        """Wrap the reconciler of the named controller. `key_for` returns the key for the denials of a request."""
+        return DenialReportingReconciler(
+            inner=inner,
+            controller=controller,
+            key_for=key_for,
+            denials=self._denials,
+            reporter=self,
+            clock=self._deps.clock,
+        )
+
     def report(self, key: DenialKey) -> float | None:
         """Update the conditions and events of a slot and its claim. Return seconds until a retry, or None."""
-        slot = self._slots.get(key.name, key.namespace)
+        slot = self._deps.cached.slots.get(key.name, key.namespace)
         if slot is not None and slot.metadata.creation_timestamp is not None:
             # Older denials belong to a deleted slot of the same name.
             self._denials.forget_before(key, slot.metadata.creation_timestamp)
         denials = self._denials.visible_denials(key)
-        owning_claim = find_owning_claim(self._claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}"))
+        owning_claim = find_owning_claim(self._deps.cached.claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}"))
         claim = claim_if_responsible(owning_claim)  # None if the owning claim is finished with the machine.
         if denials or key in self._published:  # With no denials left, the call only resets `_published`.
             self._publish_new_denials(key, denials, slot, claim)
@@ -82,11 +80,13 @@ class DenialReporter:
             existing = find_condition(slot.status.conditions, SlotCondition.REQUEST_DENIED)
             change = self._condition_update(existing, oldest, message)
             if change is not None and not self._denials.postpone_status_write(slot):
-                needs_retry = self._write_or_request_retry(partial(self._slot_conditions.set, slot, change))
+                needs_retry = self._write_or_request_retry(partial(self._deps.slot_status.set_conditions, slot, change))
         if claim is not None:
             change = self._condition_update(claim.condition(ClaimCondition.REQUEST_DENIED), oldest, message)
             if change is not None and not self._denials.postpone_status_write(claim):
-                needs_retry |= self._write_or_request_retry(partial(self._claim_status.set_conditions, claim, change))
+                needs_retry |= self._write_or_request_retry(
+                    partial(self._deps.claim_status.set_conditions, claim, change)
+                )
         return _MIN_RETRY_DELAY if needs_retry else None
 
     def _condition_update(self, existing: Condition | None, oldest: ApiDenial | None, message: str) -> Condition | None:
@@ -125,7 +125,7 @@ class DenialReporter:
             )
             for obj in (slot, claim):
                 if obj is not None:
-                    self._recorder.event(obj, "Warning", events.REQUEST_DENIED, denial.describe())
+                    self._deps.recorder.event(obj, "Warning", events.REQUEST_DENIED, denial.describe())
 
     def _write_or_request_retry(self, write: Callable[[], object]) -> bool:
         """Run the write. Return True if it needs a retry, because the object has changed or is gone."""
@@ -221,9 +221,10 @@ def schedule_denial_key(request: Request) -> DenialKey:
     return DenialKey(request.namespace, f"scheduledmachine/{request.name}")
 
 
-def node_denial_key(request: Request) -> DenialKey:
-    """Return the key for the denials of a Kubernetes node that has no slot."""
-    return DenialKey("", f"node/{request.name}")
+def node_denial_key(cached: CachedObjects, request: Request) -> DenialKey:
+    """Return the key for the denials of a Kubernetes node. That is its slot's key, because users look there."""
+    slot = next(iter(cached.slots_for_node(request.name)), None)
+    return DenialKey("", f"node/{request.name}") if slot is None else DenialKey(slot.namespace, slot.name)
 
 
 def slot_denial_key(request: Request) -> DenialKey:

@@ -6,33 +6,20 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.claim.create import ClaimFactory
-from homelab_autoscaler.controllers.api_denials import DenialReporter, DenialReportingReconciler, node_denial_key
-from homelab_autoscaler.controllers.demand.workloads import Workloads
-from homelab_autoscaler.controllers.mappers import EventMappers
-from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
+from homelab_autoscaler.controllers.api_denials import DenialReporter
 from homelab_autoscaler.demand.trigger import Trigger
-from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
-from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_MACHINE_NODE
-from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
-from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-from homelab_autoscaler.reclaim.eject import Ejector
-from homelab_autoscaler.reclaim.restore import Restorer
-from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
-from homelab_autoscaler.slot.device_conflicts import creation_order
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.lifecycle.guards.base import ScheduleLookup
+    from homelab_autoscaler.lifecycle.intent import IntentRow
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
-    from homelab_autoscaler.runtime import Manager, Reconciler, Request
+    from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.ups.reading import UpsReader
@@ -80,91 +67,23 @@ class ControllerOptions(LifecycleOptions):
 
 
 class ControllerDependencies(Dependencies):
-    """The objects that a manager creates once and passes to the `setup` function of every controller.
+    """What the controllers share in addition to the lifecycle's dependencies.
 
     Attributes:
-        options: The installation's options.
-        reclaims: The cached NodeReclaims.
-        scheduled_machines: The cached ScheduledMachines.
-        schedule_states: Evaluates a schedule, for example whether its window is open, and caches the result.
-        mappers: Functions that map a watch event to the objects to reconcile.
         claim_factory: Creates and releases claims.
-        enqueue_slot: Requests a reconcile of a slot. The slot controller's `setup` sets it.
-        workloads: The cached pods and volumes, while wake on demand is in use.
-        slot_conditions: Writes single conditions of a slot, outside the slot controller's status update.
-        returned_machine_restorer: Lets a machine rejoin its pool when its reclaim ends.
-        schedule_disabler: Disables a machine's schedule when the owner requests a reclaim.
-        agent_config: Writes the node label and the ConfigMap for the reclaim agent.
-        nodes_without_agent: The names of the nodes that should have a ready reclaim agent and have none.
-        ejector: Removes the workloads from a reclaimed machine.
+        denial_reporter: Wraps each reconciler, to report and retry the requests that the API server denies.
     """
 
-    def __init__(self, manager: Manager, settings: Settings, options: ControllerOptions) -> None:
-        self.scheduled_machines = manager.cache.lister(ScheduledMachine)
-        self.schedule_states = ScheduleStateCache()
-        schedules = CachedScheduleLookup(self.scheduled_machines, self.schedule_states, manager.clock)
-        super().__init__(manager, settings, options, schedules)
-        client, recorder = self.client, self.recorder
-        self.options = options
-        self.reclaims = self.cache.lister(NodeReclaim)
-        identity_tracker = IdentityChangeTracker(self.identity_checker, self.slots_for_node)
-        self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, identity_tracker)
-        self.enqueue_slot: Callable[[Request], None] = lambda _: None
-        self.workloads = Workloads(self.cache, self.clock, settings.retry_interval)
-        self.claim_factory = ClaimFactory(client, self.clock, settings, self.groups.get)
-        self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)
-        self._denial_reporter = DenialReporter(
-            denials=self.denials,
-            slots=self.slots,
-            claims=self.claims,
-            slot_conditions=self.slot_conditions,
-            claim_status=self.claim_status,
-            recorder=recorder,
-        )
+    options: ControllerOptions
 
-        # Parts of reclaiming that more than one controller uses.
-        self.returned_machine_restorer = Restorer(client, self.node_writer, self.jobs, settings.return_grace)
-        self.schedule_disabler = ScheduleDisabler(client, recorder)
-        self.agent_config = AgentConfigWriter(client, self.removal_writer, options.agent_namespace, options.namespace)
-        self.nodes_without_agent: set[str] = set()
-        self.ejector = Ejector(self, self.schedule_disabler, self.agent_config)
-
-    def with_denial_reporting(
-        self, inner: Reconciler, controller: str, key_for: Callable[[Request], DenialKey]
-    ) -> DenialReportingReconciler:
-        """Wrap a reconciler so that requests denied by the API server are reported and retried with backoff.
-
-        Args:
-            inner: The reconciler to wrap.
-            controller: The controller's name.
-            key_for: Returns the key under which to report the denials of a reconcile request.
-        """
-        return DenialReportingReconciler(
-            inner=inner,
-            controller=controller,
-            key_for=key_for,
-            denials=self.denials,
-            reporter=self._denial_reporter,
-            clock=self.clock,
-        )
-
-    def denial_key_for_node(self, request: Request) -> DenialKey:
-        """Return the key under which to report API requests that are denied while a Kubernetes Node is reconciled.
-
-        This is the key of the Node's slot, because users look there. A Node without a slot has a key of its own.
-        """
-        slot = next(iter(self.slots_for_node(request.name)), None)
-        return node_denial_key(request) if slot is None else DenialKey(slot.namespace, slot.name)
-
-    def pool_snapshots(self, group: Group) -> list[SlotSnapshot]:
-        """Return the cached snapshots of the pool's slots."""
-        slots = self.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
-        return [snapshot for slot in slots if (snapshot := self.snapshots.read(slot.namespace, slot.name))]
-
-    def oldest_slot_for_node(self, node_name: str) -> Node | None:
-        """Return the slot that manages this Kubernetes Node. If several slots name the Node, that is the oldest."""
-        return min(self.slots_for_node(node_name), key=creation_order, default=None)
-
-    def cluster_api_schedules(self, node_name: str) -> list[ScheduledMachine]:
-        """Return the ScheduledMachines whose Cluster API machine is this Kubernetes Node."""
-        return self.scheduled_machines.by_index(INDEX_MACHINE_NODE, node_name)
+    def __init__(
+        self,
+        manager: Manager,
+        settings: Settings,
+        options: ControllerOptions,
+        schedules: ScheduleLookup,
+        intent_rows: Sequence[IntentRow],
+    ) -> None:
+        super().__init__(manager, settings, options, schedules, intent_rows)
+        self.claim_factory = ClaimFactory(self.client, self.clock, settings, self.cached.groups.get)
+        self.denial_reporter = DenialReporter(self)

@@ -15,6 +15,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth,
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
@@ -56,11 +57,11 @@ class GroupReconciler:
 
     def reconcile(self, request: Request) -> Result:
         """Update the Group's finalizer and status."""
-        group = self._deps.groups.get(request.name, request.namespace)
+        group = self._deps.cached.groups.get(request.name, request.namespace)
         if group is None:
             return Result()
-        slots = self._deps.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
-        claims = pool_claims(slots, self._deps.claims)
+        slots = self._deps.cached.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
+        claims = pool_claims(slots, self._deps.cached.claims)
         try:
             if not self._deps.options.dry_run:
                 should_stop = self._sync_finalizer(group, slots, claims)
@@ -84,7 +85,7 @@ class GroupReconciler:
         """Return whether `status.on` counts the slot: its kubelet is running, even if the node is not Ready."""
         if slot.spec.unsupported_reason:
             return True  # This version of the operator cannot read the slot, so assume that the machine is on.
-        return wording.kubelet_reports_status(self._deps.nodes.get(slot.spec.kubernetes_node_name))
+        return wording.kubelet_reports_status(self._deps.cached.nodes.get(slot.spec.kubernetes_node_name))
 
     def _update_status(
         self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim], active_freeze: ActiveFreeze | None
@@ -100,7 +101,7 @@ class GroupReconciler:
             "health": _pool_health(slots, claims).value,
         }
         # `managerAway` lists the periods in which no operator managed the pool.
-        if outages := self._deps.metering.operator_outages(group):
+        if outages := self._deps.slot_status.metering.operator_outages(group):
             status["managerAway"] = [gap.to_json() for gap in outages]
         previous_target = group.status.target
         if previous_target is not None and previous_target != target:
@@ -224,7 +225,7 @@ class GroupReconciler:
 
     def _is_in_use(self, slot: Node) -> bool:
         """Return whether the slot's machine may be on, has an operation in progress, or was left drained."""
-        node = self._deps.nodes.get(slot.spec.kubernetes_node_name)
+        node = self._deps.cached.nodes.get(slot.spec.kubernetes_node_name)
         pending = PendingShutdown.read(slot)
         is_node_ready = observed_power(node) is PowerState.ON
         if (is_suspended(node) or has_powered_off_taint(node)) and not is_node_ready:
@@ -288,14 +289,14 @@ def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHea
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the group controller."""
-    mappers, namespace = deps.mappers, deps.options.namespace
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     controller = (
         ControllerBuilder(manager, "group")
         .for_(Group, namespace=namespace)
         .watches(Node, mappers.group_of_slot, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.group_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.groups_of_node, in_informer_thread=True)
-        .complete(deps.with_denial_reporting(GroupReconciler(deps), "group", _denial_key))
+        .complete(deps.denial_reporter.wrap(GroupReconciler(deps), "group", _denial_key))
     )
 
     def on_denial_change(key: DenialKey) -> None:
@@ -303,7 +304,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         if key == GLOBAL_KEY:
             # A request can be denied during startup. Every Group is reconciled once the cache has started.
             with suppress(CacheNotStartedError):
-                for group in deps.groups.list():
+                for group in deps.cached.groups.list():
                     controller.enqueue(Request(group.namespace, group.name))
 
     deps.denials.on_change = on_denial_change

@@ -18,6 +18,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.monitor import monitor_operation
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
@@ -107,7 +108,7 @@ def new_reconciler(deps: ControllerDependencies) -> JobMonitorReconciler:
 
 def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitorReconciler) -> None:
     """Register the Job monitor controller with the manager."""
-    mappers, namespace = deps.mappers, deps.options.namespace
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     only_tracked = reconciler.only_tracked
     controller = (
         ControllerBuilder(manager, "operation")
@@ -117,6 +118,6 @@ def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitor
         .watches(Job, only_tracked(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, only_tracked(mappers.slot_of_reclaim), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers, rate_limiter=ExponentialLimiter(MIN_RETRY_DELAY, MAX_RETRY_DELAY))
-        .complete(deps.with_denial_reporting(reconciler, "operation", slot_denial_key))
+        .complete(deps.denial_reporter.wrap(reconciler, "operation", slot_denial_key))
     )
     reconciler.attach(controller.enqueue)

@@ -2,22 +2,16 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
 from homelab_autoscaler.lifecycle.snapshot_readers import (
-    INDEX_GROUP,
-    INDEX_MACHINE_NODE,
-    INDEX_NODE_NAME,
-    INDEX_SCHEDULED_SLOT,
     INDEX_SLOT,
-    slot_of_scheduled_machine,
 )
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.runtime.controller.predicate import changed
-from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, find_device_conflicts
+from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.power_cut import find_power_cut
 
@@ -25,8 +19,8 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
-    from homelab_autoscaler.runtime import Lister
 
 freeze_or_power_cut_changed = changed(
     lambda group: group.metadata.annotations,
@@ -42,17 +36,8 @@ class EventMappers:
     In the type hints, `Node` is a slot and `CoreNode` is a Kubernetes node.
     """
 
-    def __init__(
-        self,
-        slots: Lister[Node],
-        claims: Lister[NodeClaim],
-        scheduled_machines: Lister[ScheduledMachine],
-        identity_tracker: IdentityChangeTracker,
-    ) -> None:
-        self._slots = slots
-        self._claims = claims
-        self._scheduled_machines = scheduled_machines
-        self._identity_tracker = identity_tracker
+    def __init__(self, cached: CachedObjects) -> None:
+        self._cached = cached
 
     def slot(self, slot: Node) -> list[Request]:
         """Map a slot to itself."""
@@ -60,7 +45,7 @@ class EventMappers:
 
     def slots_with_same_device(self, slot: Node) -> list[Request]:
         """Map a slot to the other slots that use one of its power devices, which is a configuration error."""
-        conflicts = find_device_conflicts(slot, partial(self._slots.by_index, INDEX_POWER_DEVICE))
+        conflicts = find_device_conflicts(slot, self._cached.slots_for_device)
         return [Request(conflict.other.namespace, conflict.other.name) for conflict in conflicts]
 
     def slot_of_claim(self, claim: NodeClaim) -> list[Request]:
@@ -69,16 +54,16 @@ class EventMappers:
 
     def slots_of_node(self, node: CoreNode) -> list[Request]:
         """Map a node to the slots that name it. More than one is a configuration error."""
-        slots = self._slots.by_index(INDEX_NODE_NAME, node.name)
+        slots = self._cached.slots_for_node(node.name)
         return [Request(slot.namespace, slot.name) for slot in slots]
 
-    def slots_affected_by_node(self, node: CoreNode) -> list[Request]:
+    def slots_affected_by_node(self, identities: IdentityChangeTracker, node: CoreNode) -> list[Request]:
         """Map a node to its slots, and to the slots of other nodes whose identity check depends on it.
 
         Those nodes just started or stopped sharing a machine ID with this node, or may have swapped machines with it.
         """
-        node_names = sorted(self._identity_tracker.affected_nodes(node))
-        slots = [slot for name in node_names for slot in self._slots.by_index(INDEX_NODE_NAME, name)]
+        node_names = sorted(identities.affected_nodes(node))
+        slots = [slot for name in node_names for slot in self._cached.slots_for_node(name)]
         return [*self.slots_of_node(node), *(Request(slot.namespace, slot.name) for slot in slots)]
 
     def slot_of_job(self, job: Job) -> list[Request]:
@@ -101,7 +86,7 @@ class EventMappers:
 
     def slots_of_group(self, group: Group) -> list[Request]:
         """Map a Group to its slots."""
-        slots = self._slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
+        slots = self._cached.slots_of_pool(group.namespace, group.name)
         return [Request(slot.namespace, slot.name) for slot in slots]
 
     def claims_of_slot(self, slot: Node) -> list[Request]:
@@ -130,12 +115,12 @@ class EventMappers:
 
     def group_of_claim(self, claim: NodeClaim) -> list[Request]:
         """Map a claim to the Group of its slot."""
-        slot = self._slots.get(claim.slot_name, claim.namespace)
+        slot = self._cached.slots.get(claim.slot_name, claim.namespace)
         return self.group_of_slot(slot) if slot else []
 
     def groups_of_node(self, node: CoreNode) -> list[Request]:
         """Map a node to the Groups of its slots."""
-        slots = self._slots.by_index(INDEX_NODE_NAME, node.name)
+        slots = self._cached.slots_for_node(node.name)
         return [Request(slot.namespace, slot.group) for slot in slots if slot.group]
 
     def nodes_of_slot(self, slot: Node) -> list[Request]:
@@ -144,14 +129,14 @@ class EventMappers:
 
     def nodes_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
         """Map a NodeReclaim to the Kubernetes node of its slot."""
-        slot = self._slots.get(reclaim.name, reclaim.namespace)
+        slot = self._cached.slots.get(reclaim.name, reclaim.namespace)
         return self.nodes_of_slot(slot) if slot else []
 
     def nodes_of_schedule(self, machine: ScheduledMachine) -> list[Request]:
         """Map a ScheduledMachine to the node of its slot or, if it has no slot, to its last known node."""
         if machine.spec.slot_ref is None:
             return [Request(namespace="", name=machine.status.node_ref.name)] if machine.status.node_ref else []
-        slot = self._slots.get(machine.spec.slot_ref.name, machine.namespace)
+        slot = self._cached.slots.get(machine.spec.slot_ref.name, machine.namespace)
         return self.nodes_of_slot(slot) if slot else []
 
     def schedules_of_slot(self, slot: Node) -> list[Request]:
@@ -164,12 +149,8 @@ class EventMappers:
 
     def schedules_of_same_slot(self, machine: ScheduledMachine) -> list[Request]:
         """Map a ScheduledMachine to the others for its slot, so that one of them owns the slot after its deletion."""
-        siblings = [
-            other
-            for key in slot_of_scheduled_machine(machine)
-            for other in self._scheduled_machines.by_index(INDEX_SCHEDULED_SLOT, key)
-        ]
-        return [Request(other.namespace, other.name) for other in siblings if other.name != machine.name]
+        siblings = self._schedules_of(self.slot_of_schedule(machine))
+        return [other for other in siblings if other.name != machine.name]
 
     def schedules_of_claim(self, claim: NodeClaim) -> list[Request]:
         """Map a claim to the ScheduledMachines of its slot."""
@@ -181,7 +162,7 @@ class EventMappers:
 
     def cluster_api_schedules_of_node(self, node_name: str) -> list[Request]:
         """Map a node name to the ScheduledMachines that use Cluster API and last had that node."""
-        machines = self._scheduled_machines.by_index(INDEX_MACHINE_NODE, node_name)
+        machines = self._cached.cluster_api_schedules(node_name)
         return [Request(machine.namespace, machine.name) for machine in machines]
 
     def schedules_of_job(self, job: Job) -> list[Request]:
@@ -196,7 +177,7 @@ class EventMappers:
         return [
             Request(machine.namespace, machine.name)
             for slot in slots
-            for machine in self._scheduled_machines.by_index(INDEX_SCHEDULED_SLOT, f"{slot.namespace}/{slot.name}")
+            for machine in self._cached.schedules_of_slot(slot.namespace, slot.name)
         ]
 
     def _claims_of(self, slots: list[Request]) -> list[Request]:
@@ -207,11 +188,11 @@ class EventMappers:
         """
         requests = []
         for request in slots:
-            slot = self._slots.get(request.name, request.namespace)
+            slot = self._cached.slots.get(request.name, request.namespace)
             last_claim = slot.status.last_claim if slot else None
             requests += [
                 Request(claim.namespace, claim.name)
-                for claim in self._claims.by_index(INDEX_SLOT, f"{request.namespace}/{request.name}")
+                for claim in self._cached.claims.by_index(INDEX_SLOT, f"{request.namespace}/{request.name}")
                 if claim.holds_machine or needs_summary(claim, last_claim)
             ]
         return requests

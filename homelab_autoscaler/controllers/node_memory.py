@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.memory import (
@@ -22,6 +23,7 @@ from homelab_autoscaler.lifecycle.node.memory import (
     slot_node,
 )
 from homelab_autoscaler.lifecycle.node.patches import drift_patch, on_demand_taint_patch
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.client import TokenBucket
 
@@ -47,12 +49,13 @@ class NodeMemoryReconciler:
         if snapshot is None or snapshot.needs_takeover:
             self._drift_limits.pop(request, None)
             return Result()
-        if find_older_slot(snapshot.slot, deps.slots_for_node(snapshot.node_name)):
+        if find_older_slot(snapshot.slot, deps.cached.slots_for_node(snapshot.node_name)):
             return Result()
         node = slot_node(snapshot)
         is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
         # During a startup, the readiness gate adds the labels.
-        was_marked = not is_starting and mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node)
+        writer = NodeWriter(deps.client, deps.protection.removal_reason)
+        was_marked = not is_starting and mark_pool_member(writer, snapshot, deps.protection.own_node)
         if was_marked or deps.protection_reason(snapshot):
             return Result()
         if node is not None and (patch := restore_patch(snapshot)):
@@ -79,8 +82,8 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "node-memory")
         .for_(Node, namespace=namespace)
-        .watches(CoreNode, deps.mappers.slots_of_node, in_informer_thread=True)
-        .watches(Group, deps.mappers.slots_of_group, namespace=namespace)
+        .watches(CoreNode, EventMappers(deps.cached).slots_of_node, in_informer_thread=True)
+        .watches(Group, EventMappers(deps.cached).slots_of_group, namespace=namespace)
         .with_options(workers=deps.options.workers)
-        .complete(deps.with_denial_reporting(NodeMemoryReconciler(deps), "node-memory", slot_denial_key))
+        .complete(deps.denial_reporter.wrap(NodeMemoryReconciler(deps), "node-memory", slot_denial_key))
     )

@@ -12,6 +12,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
@@ -122,11 +123,15 @@ class DuplicateProviderIds:
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the observation controller."""
     manager.cache.informer(CoreNode, indexers={INDEX_PROVIDER_ID: index_by_provider_id})
-    duplicate_ids = DuplicateProviderIds(deps.nodes, deps.slots)
+    duplicate_ids = DuplicateProviderIds(deps.cached.nodes, deps.cached.slots)
     reconciler = ObservationReconciler(deps, duplicate_ids)
     (
         ControllerBuilder(manager, "observation")
         .for_(Node, namespace=deps.options.namespace)
-        .watches(CoreNode, duplicate_ids.including_duplicates(deps.mappers.slots_of_node), in_informer_thread=True)
-        .complete(deps.with_denial_reporting(reconciler, "observation", slot_denial_key))
+        .watches(
+            CoreNode,
+            duplicate_ids.including_duplicates(EventMappers(deps.cached).slots_of_node),
+            in_informer_thread=True,
+        )
+        .complete(deps.denial_reporter.wrap(reconciler, "observation", slot_denial_key))
     )

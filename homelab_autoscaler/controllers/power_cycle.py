@@ -91,5 +91,5 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "power-test")
         .for_(Node, predicate=only_slots_under_test, namespace=deps.options.namespace)
-        .complete(deps.with_denial_reporting(PowerCycleTestReconciler(deps), "power-test", slot_denial_key))
+        .complete(deps.denial_reporter.wrap(PowerCycleTestReconciler(deps), "power-test", slot_denial_key))
     )

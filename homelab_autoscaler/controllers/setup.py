@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -10,7 +10,10 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers import group, job_monitor, maintenance, node_memory, observation, power_cycle, ups
 from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.demand import idle, wake
+from homelab_autoscaler.controllers.demand.intent import DemandIntent
+from homelab_autoscaler.controllers.demand.workloads import Workloads
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
+from homelab_autoscaler.controllers.intents import intent_table
 from homelab_autoscaler.controllers.reclaim import agent as reclaim_agent
 from homelab_autoscaler.controllers.reclaim import controller as reclaim_controller
 from homelab_autoscaler.controllers.reclaim import request as reclaim_request
@@ -26,6 +29,7 @@ from homelab_autoscaler.lifecycle.node.identity import (
     recorded_identity_index_keys,
     reported_id_index_keys,
 )
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.condition import INDEX_DEVICE, devices_of_job
 from homelab_autoscaler.lifecycle.power_status.probes import INDEX_PROBE_SLOT, slot_of_probe
 from homelab_autoscaler.lifecycle.snapshot_readers import (
@@ -42,6 +46,10 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_scheduled_machine,
 )
 from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
+from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
+from homelab_autoscaler.reclaim.eject import Ejector
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys
 
 if TYPE_CHECKING:
@@ -49,35 +57,46 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 
-def setup_controllers(manager: Manager, settings: Settings, options: ControllerOptions) -> ControllerDependencies:
-    """Register all informers and controllers with the manager, and return what they share.
+class Controllers(NamedTuple):
+    """What the registered controllers share, and the names of the nodes that lack a ready reclaim agent."""
 
-    In dry run mode the reclaim and power cycle test controllers are left out, because they would start work that they
-    are not allowed to finish.
-    """
+    deps: ControllerDependencies
+    nodes_without_agent: set[str]
+
+
+def setup_controllers(manager: Manager, settings: Settings, options: ControllerOptions) -> Controllers:
+    """Register all informers and controllers with the manager."""
     if options.dry_run:
         manager.client.before_request(enforce_dry_run)
     _register_informers(manager, options.namespace, options.schedule_namespace)
-    deps = ControllerDependencies(manager, settings, options)
+    schedule_states, calls = ScheduleStateCache(), options.autoscaler_calls
+    demand = DemandIntent(Workloads(manager, settings.retry_interval), options.wake_trigger)
+    intent_rows = intent_table(schedule_states, demand, lambda: calls is not None and calls.is_connected)
+    deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), intent_rows)
+    node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
+    agent_config = AgentConfigWriter(deps.client, node_writer, options.agent_namespace, options.namespace)
+
     monitor = job_monitor.new_reconciler(deps)
-    slot_controller.setup(manager, deps, monitor)
+    enqueue_slot = slot_controller.setup(manager, deps, monitor)
     job_monitor.setup(manager, deps, monitor)
     claim_controller.setup(manager, deps)
     observation.setup(manager, deps)
     group.setup(manager, deps)
     ups.setup(manager, deps)
-    schedule_controller.setup(manager, deps)
+    schedule_controller.setup(manager, deps, schedule_states, agent_config)
     shipped_schedules.setup(manager, deps)
-    wake.setup(manager, deps)
-    idle.setup(manager, deps)
+    wake.setup(manager, deps, demand, enqueue_slot)
+    if options.dry_run:
+        return Controllers(deps, set())  # The other controllers would start work that they may not finish.
+    idle.setup(manager, deps, demand.workloads)
     maintenance.setup(manager, deps)
-    if not options.dry_run:
-        node_memory.setup(manager, deps)
-        reclaim_controller.setup(manager, deps)
-        reclaim_request.setup(manager, deps)
-        reclaim_agent.setup(manager, deps)
-        power_cycle.setup(manager, deps)
-    return deps
+    node_memory.setup(manager, deps)
+    ejector = Ejector(deps, agent_config)
+    reclaim_controller.setup(manager, deps, ejector)
+    reclaim_request.setup(manager, deps, ejector)
+    nodes_without_agent = reclaim_agent.setup(manager, deps, agent_config)
+    power_cycle.setup(manager, deps)
+    return Controllers(deps, nodes_without_agent)
 
 
 def _register_informers(manager: Manager, namespace: str | None, schedule_namespace: str | None) -> None:

@@ -35,11 +35,11 @@ class UpsReconciler:
     def reconcile(self, request: Request) -> Result:
         """Apply the latest reading to the Group's status."""
         deps, reader = self._deps, self._deps.options.ups_reader
-        group = deps.groups.get(request.name, request.namespace)
+        group = deps.cached.groups.get(request.name, request.namespace)
         if group is None or group.spec.ups is None:
             if reader is not None:
                 reader.forget(request.namespace, request.name)
-            deps.checked_ups.discard((request.namespace, request.name))
+            deps.operator.checked_ups.discard((request.namespace, request.name))
             # A spec that cannot be parsed may still have a UPS.
             if group is not None and not group.spec.unsupported_reason:
                 conditions = without_conditions(group.status.conditions, *CONDITION_TYPES)
@@ -50,7 +50,7 @@ class UpsReconciler:
             return Result(requeue_after=deps.settings.retry_interval)
         now = deps.clock.now()
         is_on_battery = group.status.ups is not None and group.status.ups.state is UpsState.ON_BATTERY
-        has_lost_machine = is_on_battery and any(map(has_lost_ready_machine, deps.pool_snapshots(group)))
+        has_lost_machine = is_on_battery and any(map(has_lost_ready_machine, deps.operator.pool_snapshots(group)))
         status = next_status(group, result, now, has_lost_machine=has_lost_machine)
         updated = _with_status(group, ups=status)
         changes = ups_conditions(updated, result, find_active_freeze(group, now, dry_run=deps.options.dry_run))
@@ -59,10 +59,10 @@ class UpsReconciler:
             self._write(group, updated)
         except ApiError as error:
             if is_persistent_error(error):  # The pool must not wait for a write that will not succeed.
-                deps.checked_ups.add((group.namespace, group.name))
+                deps.operator.checked_ups.add((group.namespace, group.name))
             raise
         if updated.status == group.status:  # After a write, the guards wait until the cache shows it.
-            deps.checked_ups.add((group.namespace, group.name))
+            deps.operator.checked_ups.add((group.namespace, group.name))
         due_at = sheds_at(group.spec.ups, status) or resumes_at(group.spec.ups, status)
         delay = deps.settings.idle_resync
         return Result(requeue_after=min(delay, (due_at - now).total_seconds()) if due_at and due_at > now else delay)
@@ -89,7 +89,7 @@ def _with_status(group: Group, **fields: object) -> Group:
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the UPS controller."""
     has_ups = objects(lambda group: group.spec.ups is not None or group.status.ups is not None)
-    reconciler = deps.with_denial_reporting(
+    reconciler = deps.denial_reporter.wrap(
         UpsReconciler(deps), "ups", lambda request: group_denial_key(request.namespace, request.name)
     )
     controller = (

@@ -12,11 +12,12 @@ from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
 from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_api.v2alpha1.nodeclaim import StrayPod
+from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import hourly_rate
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
@@ -26,6 +27,7 @@ from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.usage import is_lasting, is_workload
 from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle.intent import Intent, Release
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
@@ -43,9 +45,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
     from homelab_autoscaler.demand.usage import BlockingPod, Usage
-    from homelab_autoscaler.lifecycle.dependencies import ScheduleLookup
+    from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
 
@@ -102,6 +103,11 @@ class Candidate:
         """Return whether the claim is to be released now."""
         return self.is_free and now >= self.due_at
 
+    def release(self, now: datetime) -> Release | None:
+        """Return the release, if at most the idle timeout delays it."""
+        delay = "" if self.is_due(now) else "the machine has to be idle for wakeOnDemand.idleTimeout"
+        return Release(Reason.IDLE, "no pod needs the machine", delay) if self.is_free else None
+
     def stray_pod(self, now: datetime) -> StrayPod | None:
         """Return the claim's `status.strayPod`."""
         pods = [entry.pod for entry in self.blocking_pods or (self.awaited_tasks if now >= self.due_at else ())]
@@ -149,16 +155,35 @@ def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
     return claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
 
 
-def stays_on_for_pods(snapshot: SlotSnapshot, schedules: ScheduleLookup | SlotSchedules, settings: Settings) -> bool:
+def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a pod that needs the machine gets a new claim for it when the owning claim ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
     if claim is None or claim.phase is not ClaimPhase.READY or group is None or node is None:
         return False
     if group.spec.wake_on_demand is None and source_of(claim) is not WAKE_ON_DEMAND:
         return False
-    if snapshot.gate_blocker(node) or is_force_requested(snapshot) or schedules.objection_to(snapshot, None):
+    if snapshot.gate_blocker(node) or is_force_requested(snapshot):
         return False
     return power_on.current_record(snapshot, settings).state is not PowerOnState.BY_OWNER
+
+
+def pod_successor(snapshot: SlotSnapshot, requester: str) -> ClaimRequest | None:
+    """Return the claim for the pod that needs the machine, or None for "". That pod would otherwise wake it again."""
+    timeout = snapshot.group.spec.max_node_provision_time if snapshot.group else None
+    return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester) if requester else None
+
+
+def stored_need(claim: NodeClaim | None) -> str:
+    """Return which pods need the claim's machine according to its `Idle` condition, or "" if none does."""
+    idle = claim.condition(ClaimCondition.IDLE) if claim else None
+    return sanitize_message(idle.message) if idle is not None and idle.reason == NEEDED_BY_PODS else ""
+
+
+def stored_demand_intent(inputs: IntentInput) -> Intent:
+    """Keep a machine on for the pods that its claim's status lists. Outside the operator, the pods are not known."""
+    snapshot = inputs.snapshot
+    need = stored_need(snapshot.owning_claim) if stays_on_for_pods(snapshot, inputs.settings) else ""
+    return Intent(successor=pod_successor(snapshot, need))
 
 
 def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.guards.base import OperatorState
+    from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -43,12 +44,13 @@ def find_manual_request(snapshot: SlotSnapshot, operator: OperatorState) -> Node
     return None if operator.schedule_objection(snapshot, failed) else failed
 
 
-def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> ClaimRequest | None:
+def find_successor_request(inputs: IntentInput, *, skip_controllers: bool = False) -> ClaimRequest | None:
     """Return the claim that follows the owning claim, or None if the machine is to be shut down when that claim ends.
 
-    A shed claim comes first, then a manual request, the schedule and `Dependencies.successor_lookups`. The `claim`
-    command and Cluster Autoscaler create their own successors.
+    A shed claim comes first, then a manual request and the intents of the other sources. The `claim` command and
+    Cluster Autoscaler create their own successors. `skip_controllers` is as in `IntentInput.intents`.
     """
+    snapshot, operator = inputs.snapshot, inputs.operator
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
     is_withheld = slot.deleting or is_under_test(slot)
     if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
@@ -63,7 +65,10 @@ def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> C
             key: value for key, value in manual.metadata.annotations.items() if key == ANNOTATION_OUTSIDE_WINDOW
         }
         return ClaimRequest(MANUAL, manual.spec.max_node_provision_time, annotations=annotations)
-    return None if slot.spec.paused else operator.successor_request(snapshot)
+    if slot.spec.paused or operator.schedule_objection(snapshot, None):
+        return None
+    intents = inputs.intents(skip_controllers=skip_controllers)
+    return next(filter(None, (intent.request or intent.successor for intent in intents)), None)
 
 
 def successor_due_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:

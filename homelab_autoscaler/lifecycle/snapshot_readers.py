@@ -125,7 +125,7 @@ class CachedSnapshotReader:
         dry_run: bool = False,
     ) -> None:
         self._dry_run = dry_run
-        self._identity_checker = identity_checker
+        self.identity_checker = identity_checker
         self._slots = cache.lister(Node)
         self._groups = cache.lister(Group)
         self._claims = cache.lister(NodeClaim)
@@ -155,7 +155,7 @@ class CachedSnapshotReader:
             heartbeat=read_heartbeat(self._heartbeats, claim, node),
             now=self._clock.now(),
             power_off_wait=self._power_off_wait,
-            identity=self._identity_checker.check(slot, node),
+            identity=self.identity_checker.check(slot, node),
             schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
             dry_run=self._dry_run,
         )
@@ -189,7 +189,7 @@ class UncachedSnapshotReader:
     ) -> None:
         self._dry_run = dry_run
         self._client = client
-        self._identity_checker = identity_checker
+        self.identity_checker = identity_checker
         self._heartbeats = heartbeats
         self._clock = clock
         self._power_off_wait = power_off_wait
@@ -217,7 +217,7 @@ class UncachedSnapshotReader:
             reclaim=self._get_or_none(NodeReclaim, name, namespace),
             now=self._clock.now(),
             power_off_wait=self._power_off_wait,
-            identity=self._identity_checker.check(slot, node),
+            identity=self.identity_checker.check(slot, node),
             schedules=schedules,
             dry_run=self._dry_run,
         )

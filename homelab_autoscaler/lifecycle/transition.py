@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle.guards.base import Blocked, GuardInput
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.phase import next_event
 
@@ -106,7 +105,7 @@ class TransitionContext:
         # Leave out this transition's own Job, so that the decision table decides as if it had not been created.
         operation = next_event(self.snapshot.decision_input(ignore_job_uid=self.job.uid if self.job else ""))
         assert operation is not None
-        operator_state = RunningOperatorState(self.deps)
+        operator_state = self.deps.operator
         return first_blocker(
             GuardInput(operation, self.snapshot, self.deps.settings, operator_state, self.claim_uid, self.job)
         )

@@ -12,10 +12,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.fivespot.v1beta1 import Windows
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Maintenance
+from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import locked_until
-from homelab_autoscaler.claim.sources import MAINTENANCE, is_in_target
+from homelab_autoscaler.claim.sources import AUTOSCALER, MAINTENANCE, is_in_target
+from homelab_autoscaler.lifecycle.intent import Intent, expiry_intent
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS, MaintenanceRecord, current_record, is_wake
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
@@ -24,9 +26,10 @@ from homelab_autoscaler.schedule.window import is_window_open, next_change
 from homelab_autoscaler.slot.freeze import find_active_freeze
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.settings import Settings
@@ -56,6 +59,39 @@ class NextWake:
     def should_start(self, now: datetime) -> bool:
         """Return whether the machine is to be claimed now."""
         return self.at is not None and self.at <= now and not self.blocked_by
+
+
+def maintenance_intent(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
+    """Start a wake that is due, or end the one that is running."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    if claim is None or not claim.active or not is_wake(claim):
+        return wake_intent(inputs)
+    successor = _autoscaler_request(inputs) if is_autoscaler_connected() else None
+    spec = claim.spec.model_copy(update={"expires_at": claim.spec.expires_at or expiry_to_set(snapshot)})
+    return replace(expiry_intent(snapshot, claim.model_copy(update={"spec": spec})), successor=successor)
+
+
+def wake_intent(inputs: IntentInput) -> Intent:
+    """Request the machine if its wake starts now. The claim gets its expiry when the machine is ready."""
+    snapshot, group, wake = inputs.snapshot, inputs.snapshot.group, next_wake(inputs.snapshot, inputs.settings)
+    if wake is None or group is None or not wake.should_start(snapshot.now):
+        return Intent(recheck_at=wake.at if wake else None)
+    uninterrupted = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
+    if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in uninterrupted):
+        return Intent()  # A claim has only just ended. That is recorded first, and postpones the wake.
+    others = [other for other in inputs.operator.pool_snapshots(group) if other.key != snapshot.key]
+    is_first = plan_wakes([snapshot, *others], inputs.settings)[snapshot.slot.name].should_start(snapshot.now)
+    return Intent(request=ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time) if is_first else None)
+
+
+def _autoscaler_request(inputs: IntentInput) -> ClaimRequest | None:
+    """Leave a machine that runs pods after its wake to Cluster Autoscaler, which knows whether they fit elsewhere."""
+    snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
+    if group is None or group.spec.wake_on_demand or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+        return None
+    if _is_at_max_size(operator.pool_snapshots(group)) or operator.is_node_empty(snapshot.node_name):
+        return None
+    return ClaimRequest(AUTOSCALER, group.spec.max_node_provision_time)
 
 
 def plan_wakes(snapshots: Sequence[SlotSnapshot], settings: Settings) -> dict[str, NextWake]:
@@ -113,15 +149,10 @@ def expiry_to_set(snapshot: SlotSnapshot) -> datetime | None:
     return now if is_waiting and (spec is None or next_open_time(spec, now) != now) else None
 
 
-def is_at_max_size(snapshots: Sequence[SlotSnapshot]) -> bool:
+def _is_at_max_size(snapshots: Sequence[SlotSnapshot]) -> bool:
     """Return whether the pool, given as all its slots, may not get another machine."""
     max_size = snapshots[0].group.spec.max_size if snapshots and snapshots[0].group else None
     return max_size is not None and sum(any(map(is_in_target, entry.claims)) for entry in snapshots) >= max_size
-
-
-def wake_request(group: Group) -> ClaimRequest:
-    """Return the parameters of a maintenance claim. It gets its expiry when the machine is ready."""
-    return ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time)
 
 
 def validate_maintenance(spec: Maintenance) -> list[FieldError]:
@@ -187,4 +218,4 @@ def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
         # A force-deleted claim leaves only a pending shutdown, which does not name its source.
         if (claim is not None and is_wake(claim)) or (snapshot.orphaned_shutdown and snapshot.is_kubelet_running):
             return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"
-    return "the pool has reached its spec.maxSize" if is_at_max_size(snapshots) else ""
+    return "the pool has reached its spec.maxSize" if _is_at_max_size(snapshots) else ""

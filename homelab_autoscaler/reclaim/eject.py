@@ -23,7 +23,9 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import join_first
 from homelab_api.v2alpha1 import Reason, ReclaimCondition
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.reclaim.steps import Step, StepRunner, is_stale_read
 from homelab_autoscaler.runtime import ApiError, InvalidError
 
@@ -36,7 +38,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
-    from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 
 EJECT_TIMEOUT: Final = 30.0
 """Seconds to wait for Jobs, pods and volume attachments to disappear."""
@@ -72,9 +73,11 @@ class Ejector:
         agent_config: Removes the agent's label and ConfigMap.
     """
 
-    def __init__(self, deps: Dependencies, disabler: ScheduleDisabler, agent_config: AgentConfigWriter) -> None:
+    def __init__(self, deps: Dependencies, agent_config: AgentConfigWriter) -> None:
         self._deps = deps
-        self._disabler = disabler
+        self._disabler = ScheduleDisabler(deps.client, deps.recorder)
+        self._node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
+        self._evictor = deps.new_evictor(deps.protection.removal_reason)
         self._agent_config = agent_config
         self._volumes = VolumeReader(deps.client)
         self._force_after = timedelta(seconds=deps.settings.eject_force_after)
@@ -203,11 +206,11 @@ class Ejector:
             with steps.attempt(Step.CORDON):
                 patch = reclaim_patch(node, effect)
                 try:
-                    return self._deps.removal_writer.apply(node, patch)
+                    return self._node_writer.apply(node, patch)
                 except InvalidError:
                     # A kubelet can fill the node's annotations up to their size limit. The taint needs none.
                     if "taints" in patch.get("spec", {}):
-                        node = self._deps.removal_writer.apply(node, {"spec": {"taints": patch["spec"]["taints"]}})
+                        node = self._node_writer.apply(node, {"spec": {"taints": patch["spec"]["taints"]}})
                     raise
         return node
 
@@ -219,7 +222,7 @@ class Ejector:
 
         if node is not None:
             with steps.attempt(Step.DELETE_PODS):
-                return self._deps.removal_evictor.eject(node, keep=is_spared, force_after=self._force_after)
+                return self._evictor.eject(node, keep=is_spared, force_after=self._force_after)
         return []
 
     def _attached_volumes(self, node: CoreNode | None, steps: StepRunner) -> list[str]:

@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import MinimalPodSpec, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _MAX_ATTEMPTS: Final = 3
@@ -57,9 +56,8 @@ class LeaveJobResult:
 class LeaveJobRunner:
     """Creates, unsuspends and retries the leave Job of a reclaimed slot."""
 
-    def __init__(self, deps: Dependencies, options: JobOptions) -> None:
+    def __init__(self, deps: Dependencies) -> None:
         self._deps = deps
-        self._options = options
 
     def reconcile(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> LeaveJobResult:
         """Advance the leave Job by one step. Do nothing if the slot has no `reclaimPodSpec`."""
@@ -97,7 +95,7 @@ class LeaveJobRunner:
             snapshot.slot,
             claim=None,
             command=command,
-            options=self._options,
+            options=self._deps.options.jobs,
             pool_nodes=self._deps.pool_node_names(),
         )
         job = self._deps.jobs.ensure(body, snapshot.slot.uid)

@@ -28,8 +28,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
-    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client
 
@@ -76,11 +75,9 @@ class Restorer:
         grace_seconds: How long a returned machine stays on without a claim.
     """
 
-    def __init__(self, client: Client, node_writer: NodeWriter, jobs: JobClient, grace_seconds: float) -> None:
-        self._client = client
-        self._node_writer = node_writer
-        self._jobs = jobs
-        self._grace = timedelta(seconds=grace_seconds)
+    def __init__(self, deps: Dependencies) -> None:
+        self._client, self._node_writer, self._jobs = deps.client, deps.node_writer, deps.jobs
+        self._grace = timedelta(seconds=deps.settings.return_grace)
 
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.

@@ -15,7 +15,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES, source_of
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT, effective_schedule
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.schedule.grace import skip_until
 from homelab_autoscaler.util.time_zones import format_in_zone
 
@@ -24,9 +24,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Clock, Lister
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
 _USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
@@ -154,36 +153,6 @@ class SlotSchedules:
             return None
         state = self._states.get(schedule, now)
         return state.change.at if state.change is not None and state.in_effect else None
-
-
-def schedules_for_slot(lister: Lister[ScheduledMachine], slot: Node) -> list[ScheduledMachine]:
-    """Return the cached ScheduledMachines that refer to the slot."""
-    return lister.by_index(INDEX_SCHEDULED_SLOT, f"{slot.namespace}/{slot.name}")
-
-
-class CachedScheduleLookup:
-    """Implements the lifecycle's `ScheduleLookup` protocol from a snapshot, or else from the cache and the clock."""
-
-    def __init__(self, lister: Lister[ScheduledMachine], states: ScheduleStateCache, clock: Clock) -> None:
-        self._lister = lister
-        self._slot_schedules = SlotSchedules(states)
-        self._clock = clock
-
-    def requires_machine(self, slot: Node) -> bool:
-        """Return whether a schedule currently requests the slot's machine."""
-        return self._slot_schedules.requires_machine(schedules_for_slot(self._lister, slot), self._clock.now())
-
-    def is_claim_due(self, slot: Node) -> bool:
-        """Return whether a schedule is about to create a claim for the slot."""
-        return self._slot_schedules.is_claim_due(schedules_for_slot(self._lister, slot), self._clock.now())
-
-    def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
-        """Return the claim with which a schedule requests the machine now, or None."""
-        return self._slot_schedules.due_request(snapshot)
-
-    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
-        """Return why a schedule releases this claim, or a new one for None."""
-        return self._slot_schedules.objection_to(snapshot, claim)
 
 
 def schedule_request(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> ClaimRequest:

@@ -216,9 +216,9 @@ def _build_manager(
         autoscaler_calls=provider.call_tracker if provider else None,
         dry_run=flags.dry_run,
     )
-    deps = setup_controllers(manager, settings, controller_options)
+    controllers = setup_controllers(manager, settings, controller_options)
     if flags.ports.metrics:
-        add_machine_metrics(manager, pools_namespace, deps.nodes_without_agent)
+        add_machine_metrics(manager, pools_namespace, controllers.nodes_without_agent)
     add_notifications(manager, flags.notifications)
     expiry_monitor = CertificateExpiryMonitor(
         manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor
@@ -235,7 +235,7 @@ def _build_manager(
     # After a container restart, the pod may still have the leader label although this process is not the leader.
     leader_label.clear()
     if provider is not None:
-        provider.pool.protection = deps.protection
+        provider.pool.protection = controllers.deps.protection
         manager.add(provider)
         expiry_monitor.add("the gRPC server", provider.expiry)
     return manager

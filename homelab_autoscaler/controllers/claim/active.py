@@ -31,7 +31,7 @@ from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import PausedTimers, found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
@@ -43,6 +43,8 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
+    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -96,15 +98,22 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
     claim = _record_pause(deps, snapshot, claim)
-    if is_expired(claim, snapshot.now) and not (
-        snapshot.must_postpone_release(claim) or _is_extended(deps, snapshot, claim)
-    ):
-        _expire(deps, snapshot, claim)
-    elif claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps)) is not None:
-        _shed(deps, snapshot, claim)
-    else:
+    release = ending_intent(IntentInput(snapshot, deps.settings, deps.operator), claim).due_release
+    if release is None:
         return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
+    if release.reason is Reason.UPS_SHED:
+        _shed(deps, snapshot, claim)
+    elif not _has_uncached_cordon(deps.uncached_snapshots, snapshot, claim):
+        _expire(deps, snapshot, claim)
     return deps.after_requeue_delay(snapshot.now)
+
+
+def ending_intent(inputs: IntentInput, claim: NodeClaim) -> Intent:
+    """Return whether the owning claim ends because it has expired or its pool is shed. This writes nothing."""
+    expiry = expiry_intent(inputs.snapshot, claim)
+    if expiry.due_release is None and claim_to_shed(inputs.snapshot, inputs.settings, inputs.operator) is not None:
+        return Intent(release=Release(Reason.UPS_SHED, "the pool is shed because of a power cut"))
+    return expiry
 
 
 def pause_in_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
@@ -146,29 +155,9 @@ def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSn
         deps.claim_status.set_conditions(claim, _DEADLINE_SUSPENDED if pause.node_wait else _DEADLINE_PAUSED)
 
 
-def limit_requeue_to_expiry(
-    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, requeue_at: datetime | None
-) -> datetime | None:
-    """Bring the requeue time forward to the claim's expiry, or to the end of a freeze or cordon that postpones it.
-
-    If `requeue_at` is None, that time is compared with the next periodic resync instead.
-    """
-    expires_at = claim.spec.expires_at
-    if is_expired(claim, snapshot.now):
-        extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
-        expires_at = snapshot.freeze.until if snapshot.freeze else extension_end
-    if expires_at is None or not claim.wants_machine:
-        return requeue_at
-    return min(expires_at, requeue_at or snapshot.now + timedelta(seconds=deps.settings.idle_resync))
-
-
-def _is_extended(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether a cordon postpones the expiry. A cordon that is not in the cache yet counts too."""
-    if not source_of(claim).extended_by_cordon:
-        return False
-    if cordon_extension_end(claim, snapshot.node, snapshot.now):
-        return True
-    fresh = deps.uncached_snapshots.read(*snapshot.key)
+def _has_uncached_cordon(uncached: SnapshotReader, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether a cordon that is not in the cache yet postpones the expiry."""
+    fresh = uncached.read(*snapshot.key) if source_of(claim).extended_by_cordon else None
     return fresh is not None and cordon_extension_end(claim, fresh.node, fresh.now) is not None
 
 
@@ -190,7 +179,7 @@ def _shed(deps: ControllerDependencies, cached: SlotSnapshot, claim: NodeClaim) 
     The claim is recorded on the slot first. After a crash in between, it is still active and is shed again.
     """
     snapshot = deps.uncached_snapshots.read(*cached.key)
-    current = claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps)) if snapshot else None
+    current = claim_to_shed(snapshot, deps.settings, deps.operator) if snapshot else None
     if snapshot is None or current is None or current.uid != claim.uid or record_requests(deps, snapshot).stop:
         return
     if not current.committed and current.phase is ClaimPhase.PENDING:
@@ -249,7 +238,7 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
         invalid_field = next(invalid_claim_fields(claim), None)
         if invalid_field is not None and not found_machine_running(snapshot):
             return Failure(Reason.INVALID_SLOT, ": ".join(invalid_field))
-        config_error = conditions.find_config_error(deps, deps.options.pod_policy, snapshot)
+        config_error = conditions.find_config_error(deps.cached, deps.protection, deps.options.pod_policy, snapshot)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             # A failed claim would get a running machine powered off as soon as the slot is corrected.
             keeps_machine_on = found_machine_running(snapshot) and config_error.reason != conditions.NODE_NAME_TAKEN
@@ -265,14 +254,12 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
-    return deps.claim_status.set_attempt(claim, attempt_number(deps, slot, claim, snapshot.now))
+    return deps.claim_status.set_attempt(claim, attempt_number(deps.settings, slot, claim, snapshot.now))
 
 
-def attempt_number(deps: ControllerDependencies, slot: Node, claim: NodeClaim, now: datetime) -> int:
+def attempt_number(settings: Settings, slot: Node, claim: NodeClaim, now: datetime) -> int:
     """Return the attempt number that a new claim gets."""
-    return next_attempt(
-        slot.status.last_claim, claim.spec.request.call, now, deps.settings, is_successor=claim.is_successor
-    )
+    return next_attempt(slot.status.last_claim, claim.spec.request.call, now, settings, is_successor=claim.is_successor)
 
 
 def find_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:

@@ -221,7 +221,7 @@ def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot
 
 
 def _report_power_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot, detail: str) -> None:
-    deps.slot_conditions.set(
+    deps.slot_status.set_conditions(
         snapshot.slot,
         new_condition(
             SlotCondition.POWER_UNKNOWN,

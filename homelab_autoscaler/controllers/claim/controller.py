@@ -10,12 +10,13 @@ from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode, Job
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.controllers.claim.active import limit_requeue_to_expiry, pause_in_dry_run, reconcile_active
+from homelab_autoscaler.controllers.claim.active import pause_in_dry_run, reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
-from homelab_autoscaler.controllers.mappers import freeze_or_power_cut_changed
+from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.slot.takeover import replace_finalizer
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
+from homelab_autoscaler.lifecycle.intent import expiry_intent
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, MergePatch, NotFoundError, Result
 from homelab_autoscaler.slot.takeover import is_inherited_claim
 
@@ -34,7 +35,7 @@ class ClaimReconciler:
     def reconcile(self, request: Request) -> Result:
         """Reconcile one claim."""
         deps = self._deps
-        claim = deps.claims.get(request.name, request.namespace)
+        claim = deps.cached.claims.get(request.name, request.namespace)
         if claim is None:
             return Result()
         snapshot = deps.snapshots.read(claim.namespace, claim.slot_name)
@@ -54,7 +55,8 @@ class ClaimReconciler:
             requeue_at = _reconcile_without_slot(deps, claim, now)
         elif claim.active:
             requeue_at = reconcile_active(deps, snapshot, claim)
-            requeue_at = limit_requeue_to_expiry(deps, snapshot, claim, requeue_at)
+            requeue_at = requeue_at or now + timedelta(seconds=deps.settings.idle_resync)
+            requeue_at = min(requeue_at, expiry_intent(snapshot, claim).recheck_at or requeue_at)
         else:
             requeue_at = reconcile_finished(deps, snapshot, claim)
         if requeue_at is None:
@@ -67,10 +69,10 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 
     def denial_key(request: Request) -> DenialKey:
         """Return the slot on which to report requests that the API server denies during this reconcile."""
-        claim = deps.claims.get(request.name, request.namespace)
+        claim = deps.cached.claims.get(request.name, request.namespace)
         return GLOBAL_KEY if claim is None else DenialKey(claim.namespace, claim.slot_name)
 
-    mappers, namespace = deps.mappers, deps.options.namespace
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     (
         ControllerBuilder(manager, "claim")
         .for_(NodeClaim, namespace=namespace)
@@ -80,7 +82,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(Group, mappers.claims_of_group, predicate=freeze_or_power_cut_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
-        .complete(deps.with_denial_reporting(ClaimReconciler(deps), "claim", denial_key))
+        .complete(deps.denial_reporter.wrap(ClaimReconciler(deps), "claim", denial_key))
     )
 
 

@@ -127,8 +127,8 @@ def _mass_failure_delay_end(deps: ControllerDependencies, snapshot: SlotSnapshot
     If many machines of a pool lose their heartbeat together, the cause is probably the network and not the machines.
     The delay also applies after most of them have recovered, because the others may only be slower to come back.
     """
-    slots = deps.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
-    claims = pool_claims(slots, deps.claims)
+    slots = deps.cached.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
+    claims = pool_claims(slots, deps.cached.claims)
     # Delayed claims fail one at a time, in the order of their UIDs.
     lost_uids = sorted(other.uid for other in claims if other.phase is ClaimPhase.READY and heartbeat_lost_at(other))
     position = lost_uids.index(claim.uid) if claim.uid in lost_uids else 0

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import threading
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -16,20 +15,17 @@ import structlog
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import is_released_as_unneeded
-from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, needed_by, plan_releases, stays_on_for_pods
+from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, needed_by, plan_releases
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,
-    IncompleteListError,
     Manager,
     NotFoundError,
     Request,
@@ -41,15 +37,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from homelab_api.meta import KubeObject
+    from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.idle import Candidate
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 
 _REQUEST: Final = Request("", "all-pools")
-_UNKNOWN_PODS: Final = "the pods on its node"
 _MAX_PLANNING_SHARE: Final = 0.05
 """The share of time that planning may take. With thousands of pods, plans become less frequent."""
 _SYNC_SECONDS: Final = 60.0
@@ -59,8 +54,9 @@ _SYNC_SECONDS: Final = 60.0
 class IdleReconciler:
     """Keeps the `Idle` condition of claims up to date, and releases at most one claim per reconcile."""
 
-    def __init__(self, deps: ControllerDependencies) -> None:
+    def __init__(self, deps: ControllerDependencies, workloads: Workloads) -> None:
         self._deps = deps
+        self._workloads = workloads
         self._lock = threading.Lock()
         self._seen_pods: dict[str, PodSummary] = {}
         self._next_plan_at = 0.0
@@ -70,7 +66,7 @@ class IdleReconciler:
         """Remember a pod that runs on a slot's machine, because it may be gone before the next reconcile."""
         if not isinstance(obj, PodSummary) or obj.ended or obj.deleting or not is_workload(obj):
             return
-        if obj.state.node_name and self._deps.slots_for_node(obj.state.node_name):
+        if obj.state.node_name and self._deps.cached.slots_for_node(obj.state.node_name):
             with self._lock:
                 self._seen_pods[obj.uid] = obj
 
@@ -84,7 +80,7 @@ class IdleReconciler:
         self._clear_stale_timers()
         with self._lock:
             seen_pods, self._seen_pods = self._seen_pods, {}
-        view, now = deps.workloads.view(), deps.clock.now()
+        view, now = self._workloads.view(), deps.clock.now()
         if view is None:
             return self._wait_for_pods()
         self._unsynced_since = None
@@ -130,7 +126,7 @@ class IdleReconciler:
                     yield deps.settings.retry_interval
 
     def _follow_drain(self, usage: Usage, slot: Node, claim: NodeClaim) -> Iterator[float]:
-        """Give up a drain that is stuck. The record makes its pods need the machine, so `find_successor` aborts it."""
+        """Give up a drain that is stuck. The record makes its pods need the machine, so a handover aborts it."""
         deps, now = self._deps, usage.now
         yield deps.settings.retry_interval  # No event reports that a pod has outlasted its grace period.
         if (stuck := find_stuck_drain(usage, slot, claim)) is None:
@@ -149,22 +145,22 @@ class IdleReconciler:
     def _clear_stale_timers(self) -> None:
         """Remove the `Idle` condition where a change of the Group has ended the timer. It must not resume later."""
         deps = self._deps
-        for claim in deps.claims.list():
-            group = deps.groups.get(claim.spec.request.group, claim.namespace)
+        for claim in deps.cached.claims.list():
+            group = deps.cached.groups.get(claim.spec.request.group, claim.namespace)
             if claim.wants_machine and not is_candidate(claim, group) and not _has_expiry(claim, group):
                 with suppress(NotFoundError):
                     deps.claim_status.set_idle(claim, None)
 
     def _wait_for_pods(self) -> Result:
         deps = self._deps
-        if not deps.workloads.is_running:
+        if not self._workloads.is_running:
             self._unsynced_since = None
             return Result()
         if self._unsynced_since is None:
             self._unsynced_since = deps.clock.monotonic()
         if deps.clock.monotonic() - self._unsynced_since >= _SYNC_SECONDS:
-            for claim in deps.claims.list():
-                group = deps.groups.get(claim.spec.request.group, claim.namespace)
+            for claim in deps.cached.claims.list():
+                group = deps.cached.groups.get(claim.spec.request.group, claim.namespace)
                 if is_candidate(claim, group):
                     deps.claim_status.set_idle(claim, PODS_UNKNOWN)
         return Result(requeue_after=deps.settings.retry_interval)
@@ -174,7 +170,8 @@ class IdleReconciler:
         deps = self._deps
         if node is None or source_of(candidate.claim) is not WAKE_ON_DEMAND:
             return
-        scheduled = deps.schedules.requires_machine(candidate.slot)
+        schedules = deps.cached.schedules_of_slot(candidate.slot.namespace, candidate.slot.name)
+        scheduled = deps.operator.schedules.requires_machine(schedules, deps.clock.now())
         disable = should_disable_scale_down(candidate.claim, candidate.group, scheduled=scheduled)
         deps.node_writer.try_apply(node, scale_down_patch(node, disable=disable))
 
@@ -184,8 +181,11 @@ class IdleReconciler:
         The record of the moved pods is written first. After a crash in between, the next attempt replaces it.
         """
         deps, slot = self._deps, candidate.slot
-        view = _with_current_pods(deps, cached, slot.spec.kubernetes_node_name).replacing(
-            {kind: deps.client.list(kind, deps.watch_namespace).items for kind in (Group, Node, NodeClaim, NodeReclaim)}
+        view = self._workloads.with_current_pods(cached, slot.spec.kubernetes_node_name).replacing(
+            {
+                kind: deps.client.list(kind, deps.options.namespace).items
+                for kind in (Group, Node, NodeClaim, NodeReclaim)
+            }
             | {CoreNode: deps.client.list(CoreNode).items}
         )
         now = deps.clock.now()
@@ -206,54 +206,13 @@ def _has_expiry(claim: NodeClaim, group: Group | None) -> bool:
     return is_timed and group is not None and group.spec.wake_on_demand is not None and not is_candidate(claim, group)
 
 
-def find_successor(deps: ControllerDependencies, snapshot: SlotSnapshot, /, *, uncached: bool) -> ClaimRequest | None:
-    """Request a machine whose claim ends while a pod on it needs it. Otherwise that pod would wake it again."""
-    if snapshot.group is None or not stays_on_for_pods(snapshot, deps.schedules, deps.settings):
-        return None
-    requester, timeout = _find_requester(deps, snapshot, uncached=uncached), snapshot.group.spec.max_node_provision_time
-    return ClaimRequest(WAKE_ON_DEMAND, timeout, requested_by=requester) if requester else None
-
-
-def _find_requester(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool) -> str:
-    """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
-    view = deps.workloads.view()
-    if view is None:
-        # Just after a restart, only the uncached checks object. The drain then waits for the cache, and is not aborted.
-        is_syncing = not uncached and deps.workloads.find_failure() is None
-        return "" if is_syncing or deps.evictor.is_empty(snapshot.node_name) else _UNKNOWN_PODS
-    try:
-        view = _with_current_pods(deps, view, snapshot.node_name) if uncached else view
-    except IncompleteListError:
-        return _UNKNOWN_PODS
-    usage = Usage(view, deps.options.wake_trigger, snapshot.now)
-    blocking_pods = usage.find_blocking_pods(snapshot.slot, usage.pods_to_evict(snapshot.slot))
-    return blocking_pods[0].pod.requester if blocking_pods else ""
-
-
-def _with_current_pods(deps: ControllerDependencies, view: ClusterView, node_name: str) -> ClusterView:
-    """Return the view with the node's unfinished pods read from the API server.
-
-    Raises:
-        ApiError: The pods could not be listed completely.
-    """
-    current = deps.client.list_bounded(PodSummary, unfinished_pods_selector(node_name)).items
-    uids = {pod.uid for pod in current}
-    others = (
-        pod for pod in view.all(PodSummary) if pod.uid not in uids and (pod.ended or pod.state.node_name != node_name)
-    )
-    return view.replacing({PodSummary: [*others, *current]})
-
-
-def setup(manager: Manager, deps: ControllerDependencies) -> None:
-    """Register the successor lookup and, unless this is a dry run, the idle controller."""
-    deps.successor_lookups.append(partial(find_successor, deps))
-    if deps.options.dry_run:
-        return
+def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) -> None:
+    """Register the idle controller."""
 
     def requests(obj: KubeObject) -> list[Request]:
-        return [_REQUEST] if deps.workloads.is_running or isinstance(obj, Group) else []
+        return [_REQUEST] if workloads.is_running or isinstance(obj, Group) else []
 
-    reconciler = IdleReconciler(deps)
+    reconciler = IdleReconciler(deps, workloads)
     builder = ControllerBuilder(manager, "idle").watches(CoreNode, requests, in_informer_thread=True)
     for kind in (Group, Node, NodeClaim, NodeReclaim):
         builder.watches(kind, requests, namespace=deps.options.namespace, in_informer_thread=True)
@@ -263,4 +222,4 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         reconciler.observe(obj)
         controller.enqueue(_REQUEST)
 
-    deps.workloads.subscribe(on_change)
+    workloads.subscribe(on_change)

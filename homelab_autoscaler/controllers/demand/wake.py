@@ -17,17 +17,15 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason, WakeOnDemandStatus
 from homelab_autoscaler.claim.create import SlotUnavailableError
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import WakeBackoff, template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
-from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, min_size_request
+from homelab_autoscaler.demand.plan import WakePlan, WakePlanner
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
 from homelab_autoscaler.lifecycle.events import DRY_RUN
-from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import (
     ApiError,
@@ -40,13 +38,12 @@ from homelab_autoscaler.runtime import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from homelab_api.meta import Condition, JsonObject, KubeObject
-    from homelab_autoscaler.claim.create import ClaimRequest
+    from homelab_autoscaler.controllers.demand.intent import DemandIntent
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 
@@ -74,13 +71,15 @@ class _PodEvent(NamedTuple):
 class WakeReconciler:
     """Runs the workload watches while they are needed, and carries out the plan of wake on demand."""
 
-    def __init__(self, deps: ControllerDependencies) -> None:
+    def __init__(
+        self, deps: ControllerDependencies, intent: DemandIntent, enqueue_slot: Callable[[Request], None]
+    ) -> None:
         self._deps = deps
+        self._intent, self._workloads = intent, intent.workloads
+        self._enqueue_slot = enqueue_slot
         self._has_view = False
         self._batch_ends_at: float | None = None
         self._recorded: set[tuple[str, str, str]] = set()
-        self._planned: dict[str, ClaimRequest] = {}
-        """In a dry run, the claims that would be created, by the `key_of` their slots."""
         self._templates: set[str] | None = None
         """The templates whose pods affect the plan. None during a reconcile, when any pod may."""
 
@@ -91,11 +90,6 @@ class WakeReconciler:
             return True
         return obj.state.unschedulable_since is not None or template_key(obj) in templates
 
-    def planned_request(self, snapshot: SlotSnapshot, /, *, uncached: bool) -> ClaimRequest | None:
-        """Return the claim that a dry run would create for the slot. This is a `SuccessorLookup`."""
-        del uncached
-        return self._planned.get(key_of(snapshot.slot))
-
     def reconcile(self, _request: Request) -> Result:
         """Store the backoffs, then cancel and create claims, then report.
 
@@ -104,18 +98,18 @@ class WakeReconciler:
         """
         deps, self._templates = self._deps, None
         if not self._is_in_use():
-            deps.workloads.stop()
+            self._workloads.stop()
             self._has_view = False
             self._predict(WakePlan())
             self._write_status(None, None)
             return Result()
-        deps.workloads.start()
-        view = deps.workloads.view()
+        self._workloads.start()
+        view = self._workloads.view()
         if view is None:
             return self._wait_for_view()
         if not self._has_view:
             self._has_view = True
-            deps.workloads.notify(None)
+            self._workloads.notify(None)
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now())
         plan = planner.plan()
         if deps.options.dry_run:
@@ -133,11 +127,11 @@ class WakeReconciler:
 
     def _is_in_use(self) -> bool:
         """Return whether a pool uses wake on demand, or a machine is still on because its pool did."""
-        return any(map(_needs_workloads, (*self._deps.groups.list(), *self._deps.claims.list())))
+        return any(map(_needs_workloads, (*self._deps.cached.groups.list(), *self._deps.cached.claims.list())))
 
     def _wait_for_view(self) -> Result:
         deps, self._has_view = self._deps, False
-        failure = deps.workloads.find_failure()
+        failure = self._workloads.find_failure()
         if failure is None:
             return Result(requeue_after=_SYNC_POLL_SECONDS)
         kind, error = failure
@@ -146,7 +140,7 @@ class WakeReconciler:
         message = f"no machine is woken or released, because {kind.resource.plural} cannot be watched: {error}. {fix}"
         reason = "WatchDenied" if is_denied else "WatchFailed"
         self._write_status(new_condition(GroupCondition.WAKE_ON_DEMAND_READY, False, reason, message), None)
-        for group in filter(_needs_workloads, deps.groups.list()):
+        for group in filter(_needs_workloads, deps.cached.groups.list()):
             deps.recorder.event(
                 group, "Warning", events.NOT_READY, message, dedupe=(reason,), dedupe_window=_NOT_READY_EVENT_SECONDS
             )
@@ -213,10 +207,11 @@ class WakeReconciler:
 
     def _predict(self, plan: WakePlan) -> None:
         """Let the slot controller report the claims that a real run would create."""
-        old, self._planned = self._planned, {key_of(wake.slot): wake.request for wake in plan.wakes}
-        for key in old.keys() | self._planned.keys():
-            if old.get(key) != self._planned.get(key):
-                self._deps.enqueue_slot(Request(*key.split("/")))
+        old, new = self._intent.planned, {key_of(wake.slot): wake.request for wake in plan.wakes}
+        self._intent.planned = new
+        for key in old.keys() | new.keys():
+            if old.get(key) != new.get(key):
+                self._enqueue_slot(Request(*key.split("/")))
 
     def _write_status(self, condition: Condition | None, unserved_pods: int | None) -> None:
         deps, trigger = self._deps, self._deps.options.wake_trigger
@@ -225,7 +220,7 @@ class WakeReconciler:
             priority_cutoff=trigger.priority_cutoff,
             unserved_pods=unserved_pods,
         )
-        for group in deps.groups.list():
+        for group in deps.cached.groups.list():
             conditions, status = group.status.conditions, None
             if condition is not None and group.spec.wake_on_demand is not None:
                 conditions, status = merge_conditions(conditions, [condition], deps.clock.now()), summary
@@ -246,38 +241,23 @@ def _needs_workloads(obj: KubeObject) -> bool:
     return isinstance(obj, Group) and obj.spec.wake_on_demand is not None
 
 
-def _keep_min_size(deps: ControllerDependencies, snapshot: SlotSnapshot) -> ClaimRequest | None:
-    """Request a running machine whose claim ends, if the pool would otherwise fall below its `minSize`."""
-    group, claim = snapshot.group, snapshot.owning_claim
-    if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
-        return None
-    if claim is None or not claim.active or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
-        return None
-    others = [slot for slot in deps.slots.by_index(INDEX_GROUP, key_of(group)) if slot.name != snapshot.slot.name]
-    size = len({other.slot_name for other in pool_claims(others, deps.claims) if is_in_target(other)})
-    return (
-        None if size >= group.spec.min_size or deps.schedules.objection_to(snapshot, None) else min_size_request(group)
-    )
-
-
-def setup(manager: Manager, deps: ControllerDependencies) -> None:
+def setup(
+    manager: Manager, deps: ControllerDependencies, intent: DemandIntent, enqueue_slot: Callable[[Request], None]
+) -> None:
     """Register the wake controller. It reconciles nothing until a pool uses wake on demand."""
 
     def requests(obj: KubeObject) -> list[Request]:
         has_status = isinstance(obj, Group) and obj.status.wake_on_demand is not None
-        return [_REQUEST] if deps.workloads.is_running or has_status or _needs_workloads(obj) else []
+        return [_REQUEST] if intent.workloads.is_running or has_status or _needs_workloads(obj) else []
 
     def on_workload_change(obj: KubeObject | None) -> None:
         if reconciler.is_relevant(obj):
             controller.enqueue(_REQUEST)
 
-    reconciler = WakeReconciler(deps)
+    reconciler = WakeReconciler(deps, intent, enqueue_slot)
     builder = ControllerBuilder(manager, "wake").watches(CoreNode, requests, in_informer_thread=True)
     for kind in POOL_KINDS:
         namespace = deps.options.schedule_namespace if kind is ScheduledMachine else deps.options.namespace
         builder.watches(kind, requests, namespace=namespace, in_informer_thread=True)
-    controller = builder.complete(deps.with_denial_reporting(reconciler, "wake", lambda _: GLOBAL_KEY))
-    deps.workloads.subscribe(on_workload_change)
-    deps.successor_lookups.append(lambda snapshot, uncached: _keep_min_size(deps, snapshot))  # noqa: ARG005
-    if deps.options.dry_run:
-        deps.successor_lookups.append(reconciler.planned_request)
+    controller = builder.complete(deps.denial_reporter.wrap(reconciler, "wake", lambda _: GLOBAL_KEY))
+    intent.workloads.subscribe(on_workload_change)

@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_autoscaler.demand.cluster import VIEW_KINDS, WORKLOAD_KINDS, ClusterView
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
+from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_api.meta import KubeObject
-    from homelab_autoscaler.runtime import Cache, Clock
+    from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 
 _TRANSFORMS: Final[dict[type[KubeObject], Any]] = {PodSummary: trim_pod}
@@ -29,14 +30,11 @@ class Workloads:
     """Provides a `ClusterView` from caches. The wake controller starts and stops the watches. This is thread-safe.
 
     Args:
-        cache: The manager's cache.
-        clock: The operator's clock.
         retry_seconds: The minimum time between two starts of a kind's watch.
     """
 
-    def __init__(self, cache: Cache, clock: Clock, retry_seconds: float) -> None:
-        self._cache = cache
-        self._clock = clock
+    def __init__(self, manager: Manager, retry_seconds: float) -> None:
+        self._client, self._cache, self._clock = manager.client, manager.cache, manager.clock
         self._retry_seconds = retry_seconds
         self._lock = threading.Lock()
         self._watches: dict[type[KubeObject], _Watch] = {}
@@ -83,6 +81,17 @@ class Workloads:
         if not watches or not all(watch.is_current for watch in watches.values()):
             return None
         return ClusterView({kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in VIEW_KINDS})
+
+    def with_current_pods(self, view: ClusterView, node_name: str) -> ClusterView:
+        """Return the view with the node's unfinished pods read from the API server.
+
+        Raises:
+            ApiError: The pods could not be listed completely.
+        """
+        current = self._client.list_bounded(PodSummary, unfinished_pods_selector(node_name)).items
+        uids = {pod.uid for pod in current}
+        others = (pod for pod in view.all(PodSummary) if pod.ended or pod.state.node_name != node_name)
+        return view.replacing({PodSummary: [*(pod for pod in others if pod.uid not in uids), *current]})
 
     def notify(self, obj: KubeObject | None) -> None:
         """Call the subscribers."""

@@ -7,12 +7,15 @@ reports a node that should have an agent and has no ready one.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, PowerState, SlotCondition
+from homelab_autoscaler.controllers.api_denials import node_denial_key
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import NOT_INSTALLED, AgentProblem, find_agent_problem, list_agent_pods
@@ -27,6 +30,7 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.runtime import Request
 
 _POLL_INTERVAL: Final = 30.0
@@ -42,21 +46,25 @@ _EVENT_INTERVAL: Final = 3600.0
 class AgentReconciler:
     """Reconciles each node's agent label and agent ConfigMap."""
 
-    def __init__(self, deps: ControllerDependencies) -> None:
+    def __init__(self, deps: ControllerDependencies, agent_config: AgentConfigWriter) -> None:
+        self.nodes_without_agent: set[str] = set()
         self._deps = deps
+        self._agent_config = agent_config
         self._not_ready_since: dict[str, float] = {}  # Monotonic time, by node name.
 
     def reconcile(self, request: Request) -> Result:
         """Update the agent configuration of one node, and report whether its agent is ready."""
-        node = self._deps.nodes.get(request.name)
-        slot = self._deps.oldest_slot_for_node(request.name)
+        node = self._deps.cached.nodes.get(request.name)
+        slot = self._deps.cached.oldest_slot_for_node(request.name)
         if node is None:
             self._report(request.name, slot, configured_by=None, problem=None)
             return Result()
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if slot is not None:
             self._warn_invalid_patterns(slot)
-        configured_by, patterns = _configured_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
+        configured_by, patterns = _configured_patterns(
+            node, snapshot, self._deps.cached.cluster_api_schedules(node.name)
+        )
         valid = valid_patterns(patterns)
         problem = self._sync_agent(node, slot, valid)
         self._report(node.name, slot, configured_by, problem)
@@ -67,7 +75,7 @@ class AgentReconciler:
         deps = self._deps
         # The operator does not eject pods from a protected node, such as a control plane node, so it gets no agent.
         protection_reason = deps.protection.removal_reason(node.name, node, slot)
-        if not deps.agent_config.sync(node, () if protection_reason else patterns):
+        if not self._agent_config.sync(node, () if protection_reason else patterns):
             return NOT_INSTALLED
         if not patterns or observed_power(node) is not PowerState.ON:
             return None
@@ -87,21 +95,21 @@ class AgentReconciler:
         deps, now = self._deps, self._deps.clock.monotonic()
         if problem is None or configured_by is None:
             self._not_ready_since.pop(node_name, None)
-            deps.nodes_without_agent.discard(node_name)
+            self.nodes_without_agent.discard(node_name)
             if slot is not None:
-                deps.slot_conditions.remove(slot, SlotCondition.AGENT_NOT_READY)
+                deps.slot_status.set_conditions(slot, drop=[SlotCondition.AGENT_NOT_READY])
             return
         since = self._not_ready_since.setdefault(node_name, now)
         if problem.may_be_starting and now < since + _START_TIME:
             return
-        deps.nodes_without_agent.add(node_name)
+        self.nodes_without_agent.add(node_name)
         reason = events.AGENT_NOT_INSTALLED if problem is NOT_INSTALLED else SlotCondition.AGENT_NOT_READY
         deps.recorder.event(
             configured_by, "Warning", reason, problem.message, dedupe=DEDUPE_BY_REASON, dedupe_window=_EVENT_INTERVAL
         )
         if slot is not None:
             condition = new_condition(SlotCondition.AGENT_NOT_READY, True, problem.reason, problem.message)
-            deps.slot_conditions.set(slot, condition)
+            deps.slot_status.set_conditions(slot, condition)
 
     def _warn_invalid_patterns(self, slot: Node) -> None:
         """Publish an event for each invalid pattern of a slot. A ScheduledMachine uses a condition instead."""
@@ -144,9 +152,10 @@ def _should_run_agent(snapshot: SlotSnapshot) -> bool:
     return not snapshot.is_reclaimed or snapshot.is_returning
 
 
-def setup(manager: Manager, deps: ControllerDependencies) -> None:
-    """Register the controller that configures the reclaim agents."""
-    mappers, namespace = deps.mappers, deps.options.namespace
+def setup(manager: Manager, deps: ControllerDependencies, agent_config: AgentConfigWriter) -> set[str]:
+    """Register the controller. Return the set in which it keeps the nodes that lack a ready reclaim agent."""
+    reconciler = AgentReconciler(deps, agent_config)
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     (
         ControllerBuilder(manager, "agent")
         .for_(CoreNode, predicate=any_of(labels_changed, annotations_changed))
@@ -158,5 +167,6 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
             in_informer_thread=True,
         )
         .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
-        .complete(deps.with_denial_reporting(AgentReconciler(deps), "agent", deps.denial_key_for_node))
+        .complete(deps.denial_reporter.wrap(reconciler, "agent", partial(node_denial_key, deps.cached)))
     )
+    return reconciler.nodes_without_agent

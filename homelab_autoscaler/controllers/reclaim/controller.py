@@ -26,11 +26,12 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition, ReclaimPhase, ReclaimSource
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.reclaim.restore import end_reclaim
+from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, MergePatch, NotFoundError, Result
 from homelab_autoscaler.slot.reclaim_request import LastReclaim, is_already_handled, read_reclaim_request
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.reclaim.eject import EjectProgress
+    from homelab_autoscaler.reclaim.eject import Ejector, EjectProgress
     from homelab_autoscaler.runtime import Request
 
 T = TypeVar("T")
@@ -69,13 +70,15 @@ class _RequestKey(NamedTuple):
 class ReclaimReconciler:
     """Reconciles NodeReclaims."""
 
-    def __init__(self, deps: ControllerDependencies) -> None:
+    def __init__(self, deps: ControllerDependencies, ejector: Ejector) -> None:
         self._deps = deps
-        self._leave_jobs = LeaveJobRunner(deps, deps.options.jobs)
+        self._ejector = ejector
+        self._restorer = Restorer(deps)
+        self._leave_jobs = LeaveJobRunner(deps)
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one NodeReclaim."""
-        reclaim = self._deps.reclaims.get(request.name, request.namespace)
+        reclaim = self._deps.cached.reclaims.get(request.name, request.namespace)
         if reclaim is None:
             return Result()
         snapshot = self._deps.snapshots.read(request.namespace, request.name)
@@ -110,9 +113,9 @@ class ReclaimReconciler:
         if not reclaim.deleting or names.FINALIZER_RECLAIM not in reclaim.metadata.finalizers:
             return
         # An earlier reconcile may have cordoned the node after the slot's own cleanup, so clean up again.
-        node = self._deps.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIMED_NODE_NAME, ""))
+        node = self._deps.cached.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIMED_NODE_NAME, ""))
         if node is not None:
-            self._deps.returned_machine_restorer.clean_up_node(node)
+            self._restorer.clean_up_node(node)
         self._remove_finalizer(reclaim)
 
     def _run_stage(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
@@ -133,7 +136,7 @@ class ReclaimReconciler:
         if reclaim.deleting and snapshot.was_ejected(reclaim):
             # This NodeReclaim has done its ejection, so the owner must have made a new request during the return. The
             # new request blocks power commands by itself and gets its own NodeReclaim.
-            with self._deps.ejector.eject_if_unrecorded(snapshot):
+            with self._ejector.eject_if_unrecorded(snapshot):
                 self._remove_finalizer(reclaim)
             return Result()
         by_power_button = reclaim.spec.source is ReclaimSource.POWER_BUTTON
@@ -147,7 +150,7 @@ class ReclaimReconciler:
         # Schedules stay enabled if the owner only powered the machine on, because a window may end that kind of
         # reclaim. They also stay enabled if the machine was returned, which deletes the NodeReclaim.
         disable_schedules = not by_power_button and not reclaim.deleting
-        progress = self._deps.ejector.eject(
+        progress = self._ejector.eject(
             snapshot, steps, request_id=request_id, reason=reason, disable_schedules=disable_schedules
         )
         if not progress.done:
@@ -159,7 +162,7 @@ class ReclaimReconciler:
                 self._record_as_handled(snapshot, reclaim, request_key)
         if steps.failed(Step.DISABLE_SCHEDULE, Step.RECORD):
             return self._continue_unrecorded(snapshot, reclaim, steps, progress)
-        self._deps.ejector.forget(request_id)
+        self._ejector.forget(request_id)
         # The node's annotations may already belong to a newer request, which must be kept.
         on_node = read_reclaim_request(snapshot.node)
         if snapshot.node is not None and on_node is not None and on_node.identity == request_key.identity:
@@ -202,7 +205,7 @@ class ReclaimReconciler:
             end_reclaim(self._deps.client, reclaim)
             return Result()
         self._clear_handled_request(snapshot, steps)
-        conditions = self._deps.ejector.keep_empty(snapshot, reclaim, steps)
+        conditions = self._ejector.keep_empty(snapshot, reclaim, steps)
         leave = self._run_leave_job(snapshot, reclaim, steps)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, [*conditions, *leave.conditions], steps)
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
@@ -228,7 +231,7 @@ class ReclaimReconciler:
         """Return the machine to its pool."""
         deleted_at = reclaim.metadata.deletion_timestamp or snapshot.now
         with steps.attempt(Step.RESTORE):
-            self._deps.returned_machine_restorer.restore(snapshot, deleted_at)
+            self._restorer.restore(snapshot, deleted_at)
         self._clear_handled_request(snapshot, steps)
         self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, (), steps)
         if steps.failed(Step.RESTORE):
@@ -332,14 +335,16 @@ def _request_to_handle(snapshot: SlotSnapshot, reclaim: NodeReclaim) -> _Request
     return _RequestKey(latest.node_uid, latest.requested_at)
 
 
-def setup(manager: Manager, deps: ControllerDependencies) -> None:
+def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> None:
     """Register the reclaim controller."""
 
     def if_reclaimed(mapper: Callable[[T], list[Request]]) -> Callable[[T], list[Request]]:
         # Most machines are not reclaimed. Without this filter, each of their node updates would cause a reconcile.
-        return lambda obj: [request for request in mapper(obj) if deps.reclaims.get(request.name, request.namespace)]
+        return lambda obj: [
+            request for request in mapper(obj) if deps.cached.reclaims.get(request.name, request.namespace)
+        ]
 
-    mappers, namespace = deps.mappers, deps.options.namespace
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     (
         ControllerBuilder(manager, "reclaim")
         .for_(NodeReclaim, namespace=namespace)
@@ -348,5 +353,5 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(Job, if_reclaimed(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, if_reclaimed(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers)
-        .complete(deps.with_denial_reporting(ReclaimReconciler(deps), "reclaim", slot_denial_key))
+        .complete(deps.denial_reporter.wrap(ReclaimReconciler(deps, ejector), "reclaim", slot_denial_key))
     )

@@ -7,13 +7,17 @@ control-plane role, or it runs the manager and no other node could. See docs/des
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
+from homelab_autoscaler.controllers.api_denials import node_denial_key
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
 from homelab_autoscaler.runtime import AlreadyExistsError, ControllerBuilder, Manager, MergePatch, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
@@ -26,6 +30,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.reclaim.eject import Ejector
     from homelab_autoscaler.runtime import Request
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
@@ -40,20 +45,22 @@ class ReclaimRequestReconciler:
     request. This controller only rejects that request if the node is protected.
     """
 
-    def __init__(self, deps: ControllerDependencies) -> None:
+    def __init__(self, deps: ControllerDependencies, ejector: Ejector) -> None:
         self._deps = deps
+        self._ejector = ejector
+        self._node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
 
     def reconcile(self, request: Request) -> Result:
         """Accept, reject or clear the node's reclaim request."""
-        node = self._deps.nodes.get(request.name)
+        node = self._deps.cached.nodes.get(request.name)
         reclaim_request = read_reclaim_request(node)
         if node is None or reclaim_request is None:
             return Result()
-        slot = self._deps.oldest_slot_for_node(node.name)
+        slot = self._deps.cached.oldest_slot_for_node(node.name)
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if snapshot is None or not snapshot.is_reclaimable:
             # The node has no slot, or neither the slot nor its schedules enable reclaim with `killIfCommands`.
-            cluster_api_schedules = self._deps.cluster_api_schedules(node.name)
+            cluster_api_schedules = self._deps.cached.cluster_api_schedules(node.name)
             if not cluster_api_schedules:
                 self._warn_unhandled(node, reclaim_request)
             elif protection_reason := self._deps.protection.removal_reason(node.name, node):
@@ -67,8 +74,8 @@ class ReclaimRequestReconciler:
             return Result()
         if not reclaim_request.has_timestamp:
             # The time identifies the request. Writing it triggers the next reconcile, which creates the NodeReclaim.
-            with self._deps.ejector.eject_if_unrecorded(snapshot):
-                set_request_time(self._deps.removal_writer, node, self._deps.clock.now())
+            with self._ejector.eject_if_unrecorded(snapshot):
+                set_request_time(self._node_writer, node, self._deps.clock.now())
             if reclaim_request.requested_at:
                 key = names.ANNOTATION_RECLAIM_REQUESTED_AT
                 message = (
@@ -76,7 +83,7 @@ class ReclaimRequestReconciler:
                 )
                 self._deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, message)
             return Result()
-        with self._deps.ejector.eject_if_unrecorded(snapshot):
+        with self._ejector.eject_if_unrecorded(snapshot):
             return self._ensure_node_reclaim(snapshot, reclaim_request)
 
     def _reject(
@@ -140,12 +147,16 @@ class ReclaimRequestReconciler:
         )
 
 
-def setup(manager: Manager, deps: ControllerDependencies) -> None:
+def setup(manager: Manager, deps: ControllerDependencies, ejector: Ejector) -> None:
     """Register the controller for reclaim requests on Kubernetes Nodes."""
-    mappers, namespace = deps.mappers, deps.options.namespace
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     (
         ControllerBuilder(manager, "owner-request")
         .for_(CoreNode, predicate=objects(lambda node: names.ANNOTATION_RECLAIM_REQUESTED in node.metadata.annotations))
         .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
-        .complete(deps.with_denial_reporting(ReclaimRequestReconciler(deps), "owner-request", deps.denial_key_for_node))
+        .complete(
+            deps.denial_reporter.wrap(
+                ReclaimRequestReconciler(deps, ejector), "owner-request", partial(node_denial_key, deps.cached)
+            )
+        )
     )

@@ -26,12 +26,14 @@ from homelab_api.fivespot.v1beta1 import (
 )
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import schedule_denial_key
-from homelab_autoscaler.controllers.mappers import freeze_or_power_cut_changed
+from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.controllers.slot.conditions import find_config_error
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
+from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.runtime import (
     DEDUPE_BY_REASON,
     ApiError,
@@ -49,7 +51,6 @@ from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBacken
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
 from homelab_autoscaler.schedule.grace import drain_timeout
 from homelab_autoscaler.schedule.resolver import RETRIED_REASONS, ScheduleProviderResolver, spot_schedule_status
-from homelab_autoscaler.schedule.slot_schedule import schedules_for_slot
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.status import build_schedule_status
 from homelab_autoscaler.schedule.table import ScheduleAction
@@ -61,9 +62,11 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.runtime import Reconciler
+    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
+    from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.schedule.backend.base import ScheduleBackend
     from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
 
 _CLOSING_NOTICE: Final = timedelta(minutes=10)
@@ -95,16 +98,18 @@ class ScheduledMachineReconciler:
         slot_backend: ScheduleBackend,
         cluster_api_backend: ScheduleBackend,
         resolver: ScheduleProviderResolver,
+        states: ScheduleStateCache,
     ) -> None:
         self._deps = deps
         self._slot_backend = slot_backend
         self._cluster_api_backend = cluster_api_backend
         self._five_spot = ControllerDetector(deps.client, FIVE_SPOT)
         self._resolver = resolver
+        self._states = states
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one ScheduledMachine."""
-        scheduled_machine = self._deps.scheduled_machines.get(request.name, request.namespace)
+        scheduled_machine = self._deps.cached.schedules.get(request.name, request.namespace)
         if scheduled_machine is None or not scheduled_machine.spec.schedule.is_reference:
             self._resolver.forget(request)
         if scheduled_machine is None:
@@ -173,7 +178,7 @@ class ScheduledMachineReconciler:
         is_resolvable = schedule.is_reference and not validate_reference(schedule)
         answer = spot_schedule_status(machine, self._resolver.resolve(machine, now), now) if is_resolvable else None
         observed = backend.observe(machine, now)
-        state = self._deps.schedule_states.get(machine.with_spot_schedule(answer), now)
+        state = self._states.get(machine.with_spot_schedule(answer), now)
         return build_schedule_snapshot(machine, state, observed, now, answer)
 
     def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
@@ -300,27 +305,30 @@ def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult, retry_at
     return Result(requeue_after=max(0.0, (min(requeue_times) - now).total_seconds()))
 
 
-def setup(manager: Manager, deps: ControllerDependencies) -> None:
+def setup(
+    manager: Manager, deps: ControllerDependencies, states: ScheduleStateCache, agent_config: AgentConfigWriter
+) -> None:
     """Register the schedule controller."""
-    slot_backend = SlotBackend(deps, partial(find_config_error, deps, deps.options.pod_policy))
+    slot_backend = SlotBackend(deps, partial(find_config_error, deps.cached, deps.protection, deps.options.pod_policy))
 
     def enqueue(request: Request) -> None:
         controller.enqueue(request)
 
     resolver = ScheduleProviderResolver(
         deps.client,
-        deps.cache,
+        manager.cache,
         deps.clock,
         namespace=deps.options.schedule_namespace,
         retry_seconds=deps.settings.retry_interval,
         enqueue=enqueue,
     )
     workloads = new_workload_clusters(manager, deps) if deps.options.workload_clusters else None
-    schedules = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps, workloads), resolver)
-    reconciler: Reconciler = deps.with_denial_reporting(schedules, "schedule", schedule_denial_key)
+    cluster_api_backend = _build_cluster_api_backend(deps, workloads, agent_config)
+    schedules = ScheduledMachineReconciler(deps, slot_backend, cluster_api_backend, resolver, states)
+    reconciler = deps.denial_reporter.wrap(schedules, "schedule", schedule_denial_key)
     if workloads is not None:
         reconciler = ClusterApiForwarder(manager, deps, workloads, reconciler)
-    mappers, namespace = deps.mappers, deps.options.namespace
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     controller = (
         ControllerBuilder(manager, "schedule")
         .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
@@ -342,43 +350,45 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 
     def requeue_all_schedules(_: float) -> None:
         # The clock has jumped. Requeue delays can be days long and were computed with the old time.
-        for scheduled_machine in deps.scheduled_machines.list():
+        for scheduled_machine in deps.cached.schedules.list():
             controller.enqueue(Request(scheduled_machine.namespace, scheduled_machine.name))
 
     if isinstance(manager.clock, ServerClock):
         manager.clock.on_jump(requeue_all_schedules)
 
 
-def _build_cluster_api_backend(deps: ControllerDependencies, workloads: WorkloadClusters | None) -> ScheduleBackend:
+def _build_cluster_api_backend(
+    deps: ControllerDependencies, workloads: WorkloadClusters | None, agent_config: AgentConfigWriter
+) -> ScheduleBackend:
     """Build the backend for ScheduledMachines that are managed through Cluster API instead of a slot."""
     # A dry run works by freezing every pool, but Cluster API machines belong to no pool.
     if not deps.options.cluster_api or deps.options.dry_run:
         return NotInstalledBackend()
     management = NodeCluster(
         client=deps.client,
-        get_node=deps.nodes.get,
-        node_writer=deps.removal_writer,
-        evictor=deps.removal_evictor,
-        agent_config=deps.agent_config,
+        get_node=deps.cached.nodes.get,
+        node_writer=NodeWriter(deps.client, deps.protection.removal_reason),
+        evictor=deps.new_evictor(deps.protection.removal_reason),
+        agent_config=agent_config,
         protection=deps.protection,
-        managed_by_slot=partial(_is_managed_by_slot, deps),
+        managed_by_slot=partial(_is_managed_by_slot, deps.cached),
     )
     return CapiBackend(
         management=management,
         workloads=workloads,
         clock=deps.clock,
         drain_timeout=drain_timeout,
-        disabler=deps.schedule_disabler,
+        disabler=ScheduleDisabler(deps.client, deps.recorder),
         force_after=timedelta(seconds=deps.settings.eject_force_after),
     )
 
 
-def _is_managed_by_slot(deps: ControllerDependencies, node: CoreNode) -> bool:
+def _is_managed_by_slot(cached: CachedObjects, node: CoreNode) -> bool:
     """Return whether a slot, rather than the Cluster API backend, handles reclaims of this node.
 
     That is the case if a slot that names the node is reclaimed or reclaimable.
     """
-    if any(deps.reclaims.get(slot.name, slot.namespace) for slot in deps.slots_for_node(node.name)):
+    if any(cached.reclaims.get(slot.name, slot.namespace) for slot in cached.slots_for_node(node.name)):
         return True
-    oldest = deps.oldest_slot_for_node(node.name)
-    return oldest is not None and is_reclaimable(oldest, schedules_for_slot(deps.scheduled_machines, oldest))
+    oldest = cached.oldest_slot_for_node(node.name)
+    return oldest is not None and is_reclaimable(oldest, cached.schedules_of_slot(oldest.namespace, oldest.name))

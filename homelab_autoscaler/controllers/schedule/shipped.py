@@ -61,7 +61,7 @@ class _ShippedReconciler(ABC, Generic[S]):
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one schedule provider."""
-        schedule = self._deps.cache.lister(self.kind).get(request.name, request.namespace)
+        schedule = self._deps.cached.lister(self.kind).get(request.name, request.namespace)
         if schedule is None or not self._is_responsible_for(schedule):
             return Result()
         # 5-Spot would act on the status, even while this operator is in a dry run.
@@ -218,7 +218,7 @@ def _register(
         ControllerBuilder(manager, name)
         .for_(kind, predicate, namespace=deps.options.schedule_namespace)
         .with_options(workers=workers)
-        .complete(deps.with_denial_reporting(reconciler, name, partial(_denial_key, kind.resource.plural)))
+        .complete(deps.denial_reporter.wrap(reconciler, name, partial(_denial_key, kind.resource.plural)))
     )
 
     def requeue_all(_: float) -> None:

@@ -47,7 +47,7 @@ class _PerClusterLimiter:
         self._busy: set[tuple[str, str]] = set()
 
     def reconcile(self, request: Request) -> Result:
-        machine = self._deps.scheduled_machines.get(request.name, request.namespace)
+        machine = self._deps.cached.schedules.get(request.name, request.namespace)
         if machine is None or machine.spec.slot_ref is not None:
             self._clusters.release(request)
             return Result()
@@ -87,7 +87,7 @@ class ClusterApiForwarder:
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile the ScheduledMachine of a slot, or forward the request."""
-        machine = self._deps.scheduled_machines.get(request.name, request.namespace)
+        machine = self._deps.cached.schedules.get(request.name, request.namespace)
         if machine is None or machine.spec.slot_ref is not None:
             return self._inner.reconcile(request)
         self._controller.enqueue(request)

@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, ReclaimSource
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, ReclaimSource
 from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
@@ -18,13 +18,14 @@ from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, grace_cordon_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.retention import LocalStorage
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import RuleName, matching_rule
+from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
-from homelab_autoscaler.schedule.slot_schedule import has_lost_schedule
 from homelab_autoscaler.slot.device_conflicts import device_record, find_device_conflicts, shared_device_record
 
 if TYPE_CHECKING:
@@ -36,17 +37,17 @@ if TYPE_CHECKING:
 
 def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Finish returning a machine to the cluster if its NodeReclaim was force-deleted."""
-    changed = deps.returned_machine_restorer.finish_missed_return(snapshot)
+    changed = Restorer(deps).finish_missed_return(snapshot)
     return stop_and_requeue(deps, snapshot) if changed else CONTINUE
 
 
 def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Remove the operator's cordon and taints from a node that has become protected, even if the slot is invalid."""
     node = snapshot.node
-    writer = deps.removal_writer if snapshot.is_reclaimed else deps.node_writer
+    writer = NodeWriter(deps.client, deps.protection.removal_reason) if snapshot.is_reclaimed else deps.node_writer
     if node is None or snapshot.namespace_conflict or not writer.protection_reason(node):
         return CONTINUE
-    if find_older_slot(snapshot.slot, deps.slots_for_node(node.name)):
+    if find_older_slot(snapshot.slot, deps.cached.slots_for_node(node.name)):
         return CONTINUE
     try:
         _, error = writer.try_apply(node, cleanup_patch(node))
@@ -60,19 +61,6 @@ def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     if snapshot.is_reclaimed:
         return CONTINUE  # The reclaim controller deletes all Jobs of the slot.
     return stop_and_requeue(deps, snapshot) if tampering.delete_tampered_jobs(deps, snapshot) else CONTINUE
-
-
-def release_orphaned_schedule_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Release a claim whose ScheduledMachine is gone, for example because it was abandoned or had no finalizer yet."""
-    claim = snapshot.owning_claim
-    if claim is None or not claim.wants_machine or not has_lost_schedule(claim, snapshot.schedules):
-        return CONTINUE
-    if snapshot.freeze is not None:  # A restore from a backup may create the claim before its schedule.
-        return StepResult(snapshot.freeze.until)
-    uncached = deps.uncached_snapshots.read(*snapshot.key)
-    if uncached is not None and has_lost_schedule(claim, uncached.schedules):
-        deps.claim_factory.release(claim, Reason.SCHEDULE_ENDED)
-    return stop_and_requeue(deps, snapshot)
 
 
 def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -106,7 +94,7 @@ def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
 
 def record_local_storage(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report whether the node is kept while the machine is off, and store the evidence before a drain can remove it."""
-    finding, condition = deps.node_retention.assess(snapshot)
+    finding, condition = deps.node_deleter.retention.assess(snapshot)
     value = None if finding is None else finding.serialize()
     if finding == LocalStorage.read(snapshot.slot):
         return StepResult(conditions=(condition,))
@@ -139,7 +127,7 @@ def sync_grace_cordon(deps: ControllerDependencies, snapshot: SlotSnapshot) -> S
         return CONTINUE
     if snapshot.freeze is not None or snapshot.identity.wrong_machine_message:
         return CONTINUE
-    in_grace_period = bool(deps.schedules.objection_to(snapshot, claim))
+    in_grace_period = bool(deps.operator.schedules.objection_to(snapshot, claim))
     try:
         _, error = deps.node_writer.try_apply(node, grace_cordon_patch(node, in_grace_period=in_grace_period))
     except (ConflictError, NotFoundError):
@@ -195,11 +183,13 @@ def record_shared_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) 
 def update_shared_devices(deps: Dependencies, slot: Node) -> bool:
     """Bring a slot's `shared-devices` annotation up to date. Return True if the slot was patched."""
     conflicts = []
-    for conflict in find_device_conflicts(slot, deps.slots_for_device):
+    for conflict in find_device_conflicts(slot, deps.cached.slots_for_device):
         other = deps.snapshots.read(conflict.other.namespace, conflict.other.name)
         if other is None or other.is_reclaimed or other.may_be_running:
             conflicts.append(conflict)
-    record = shared_device_record(slot, conflicts, lambda uid: any(other.uid == uid for other in deps.slots.list()))
+    record = shared_device_record(
+        slot, conflicts, lambda uid: any(other.uid == uid for other in deps.cached.slots.list())
+    )
     if record == slot.metadata.annotations.get(names.ANNOTATION_SHARED_DEVICES, ""):
         return False
     patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_SHARED_DEVICES: record or None}})

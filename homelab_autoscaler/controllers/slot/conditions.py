@@ -1,4 +1,4 @@
-"""Validate a slot's configuration, and build and write its status conditions.
+"""Validate a slot's configuration, and build its status conditions.
 
 The validating webhook enforces the same configuration rules. They are checked again here because the webhook may have
 been down, or a related object such as the Group may have been applied after the slot.
@@ -9,13 +9,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import find_condition, merge_conditions, new_condition, without_conditions
+from homelab_api.conditions import find_condition, new_condition
 from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.claim.status import publish_condition_warnings
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -30,17 +29,19 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group, Node
-    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.node_protection import NodeProtection
     from homelab_autoscaler.slot.pod_policy import PodPolicy
 
 NODE_NAME_TAKEN: Final = "NodeNameTaken"
 """The reason of the InvalidSlot condition if the Node belongs to another slot."""
 
 
-def find_config_error(deps: Dependencies, policy: PodPolicy, snapshot: SlotSnapshot) -> Condition | None:
+def find_config_error(
+    cached: CachedObjects, protection: NodeProtection, policy: PodPolicy, snapshot: SlotSnapshot
+) -> Condition | None:
     """Return the condition that explains why no operation may run for the slot, or None if it is valid."""
     slot = snapshot.slot
     if snapshot.unsupported_spec:  # This comes first, because the other checks would see placeholder values.
@@ -49,7 +50,7 @@ def find_config_error(deps: Dependencies, policy: PodPolicy, snapshot: SlotSnaps
         if slot.deleting:
             message += f". To delete the slot anyway, annotate it with {names.ANNOTATION_ABANDON}={slot.uid}"
         return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
-    if name_violation := deps.protection.name_violation(snapshot.node_name):
+    if name_violation := protection.name_violation(snapshot.node_name):
         message = f"spec.kubernetesNodeName: {name_violation}. Change the name, or add a pattern"
         return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNotAllowed", message)
     if slot.group_conflict:
@@ -71,14 +72,14 @@ def find_config_error(deps: Dependencies, policy: PodPolicy, snapshot: SlotSnaps
             f'Group "{slot.group}" does not exist in namespace "{slot.namespace}". Create it, or correct the '
             'slot\'s label "infra.homecluster.dev/group" or "group"',
         )
-    return _invalid_slot_condition(deps, policy, snapshot, snapshot.group)
+    return _invalid_slot_condition(cached, policy, snapshot, snapshot.group)
 
 
 def _invalid_slot_condition(
-    deps: Dependencies, policy: PodPolicy, snapshot: SlotSnapshot, group: Group
+    cached: CachedObjects, policy: PodPolicy, snapshot: SlotSnapshot, group: Group
 ) -> Condition | None:
     slot = snapshot.slot
-    older_slot = find_older_slot(slot, deps.slots_for_node(slot.spec.kubernetes_node_name))
+    older_slot = find_older_slot(slot, cached.slots_for_node(slot.spec.kubernetes_node_name))
     if older_slot is not None:
         return new_condition(
             SlotCondition.INVALID_SLOT,
@@ -94,7 +95,7 @@ def _invalid_slot_condition(
             f"{names.LABEL_NAMESPACE}-`"
         )
         return new_condition(SlotCondition.INVALID_SLOT, True, NODE_NAME_TAKEN, message)
-    if conflict := find_lost_device(slot, deps.slots_for_device):
+    if conflict := find_lost_device(slot, cached.slots_for_device):
         return new_condition(SlotCondition.INVALID_SLOT, True, "DeviceTaken", str(conflict))
     return _invalid_field_condition(slot, group, policy)
 
@@ -322,34 +323,3 @@ def power_resolved_condition(snapshot: SlotSnapshot) -> Condition | None:
     if any(end >= unknown_since for end in shutdown_times):
         return new_condition(SlotCondition.POWER_UNKNOWN, False, "ShutdownSucceeded", "a later shutdown Job succeeded")
     return None
-
-
-class SlotConditionWriter:
-    """Writes individual slot conditions outside the slot controller's own status update."""
-
-    def __init__(self, client: Client, clock: Clock, recorder: EventRecorder) -> None:
-        self._events = recorder
-        self._client = client
-        self._clock = clock
-
-    def set(self, slot: Node, *changes: Condition, drop: Sequence[str] = ()) -> None:
-        """Merge conditions into the slot's status, and remove those whose type is in `drop`.
-
-        Raises:
-            ConflictError: The slot has changed since it was read.
-        """
-        publish_condition_warnings(self._events, slot, changes)
-        kept = without_conditions(slot.status.conditions, *drop)
-        self._write(slot, merge_conditions(kept, changes, self._clock.now()))
-
-    def remove(self, slot: Node, condition_type: SlotCondition) -> None:
-        """Remove one condition from the slot's status. Raises the same errors as `set`."""
-        self._write(slot, without_conditions(slot.status.conditions, condition_type))
-
-    def _write(self, slot: Node, conditions: list[Condition]) -> None:
-        if conditions != slot.status.conditions:
-            self._client.patch_status(
-                slot,
-                {"conditions": [entry.to_json() for entry in conditions]},
-                resource_version=slot.metadata.resource_version,
-            )

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from enum import Enum, auto
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from homelab_api.core import CoreNode, Job
@@ -17,6 +18,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeObjects, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
+from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot import (
     cleanup,
     finalizer,
@@ -35,6 +37,7 @@ from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_er
 from homelab_autoscaler.lifecycle.guards.base import Alternative
 from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
+from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
@@ -128,7 +131,7 @@ STAGES: Final = (
             cleanup.repair_annotations,  # A shutdown would read a corrupted sequence number or record as empty.
             cleanup.record_power_devices,  # After `check_config`, because only a valid slot may keep a device.
             cleanup.record_foreign_lock,  # Starts the timeout of a lock for which an operation may have to wait.
-            cleanup.release_orphaned_schedule_claim,  # Before a machine is started for that claim.
+            next_claim.release_unwanted_claim,  # Before a machine is started for that claim.
             next_claim.replace_background_claim,
             cleanup.record_local_storage,  # Before a drain removes the evidence.
             cleanup.sync_grace_cordon,
@@ -147,7 +150,7 @@ STAGES: Final = (
             cleanup.clear_stale_lock,
             cleanup.record_machine_identity,
             cleanup.clean_up_powered_off,
-            next_claim.renew_request,
+            next_claim.claim_if_requested,
             cleanup.probe_power_device,
         ),
         on_denial=LAST_STAGE,
@@ -223,21 +226,22 @@ def _with_fallback_group(snapshot: SlotSnapshot) -> SlotSnapshot:
     return replace(snapshot, group=Group.from_json({"metadata": metadata, "spec": {"nodeObjects": NodeObjects.KEEP}}))
 
 
-def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> None:
-    """Register the slot controller with the manager."""
-    mappers, namespace = deps.mappers, deps.options.namespace
+def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> Callable[[Request], None]:
+    """Register the slot controller with the manager. Return the function that requests a reconcile."""
+    identities = IdentityChangeTracker(deps.snapshots.identity_checker, deps.cached.slots_for_node)
+    mappers, namespace = EventMappers(deps.cached), deps.options.namespace
     controller = (
         ControllerBuilder(manager, "slot")
         .for_(Node, namespace=namespace)
         .watches(Node, mappers.slots_with_same_device, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.slot_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, in_informer_thread=True)
-        .watches(CoreNode, mappers.slots_affected_by_node, in_informer_thread=True)
+        .watches(CoreNode, partial(mappers.slots_affected_by_node, identities), in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(ScheduledMachine, mappers.slot_of_schedule, namespace=deps.options.schedule_namespace)
         .watches(Group, mappers.slots_of_group, namespace=namespace)
         .with_options(workers=deps.options.workers)
-        .complete(deps.with_denial_reporting(SlotReconciler(deps, monitor), "slot", slot_denial_key))
+        .complete(deps.denial_reporter.wrap(SlotReconciler(deps, monitor), "slot", slot_denial_key))
     )
-    deps.enqueue_slot = controller.enqueue
+    return controller.enqueue

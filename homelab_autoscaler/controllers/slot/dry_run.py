@@ -1,7 +1,8 @@
 """Reports what the operator would do with a machine if it were not in dry-run mode.
 
 A real run often creates or ends a claim first, and then acts on the result. The prediction applies those changes to a
-copy of the snapshot. Every decision is made by the function that makes it in a real run.
+copy of the snapshot. Every decision is made by the function that makes it in a real run. The claim sources are in
+`controllers/intents.py`.
 """
 
 from __future__ import annotations
@@ -12,22 +13,18 @@ from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.meta import KubeObject, format_time
+from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
-from homelab_autoscaler.claim.attempts import needs_summary
-from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.controllers.claim.active import attempt_number, find_failure
+from homelab_autoscaler.controllers.claim.active import attempt_number, ending_intent, find_failure
 from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.power_on import with_uncached_evidence
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
-from homelab_autoscaler.demand.idle import is_candidate, plan_releases
-from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards.base import Alternative, Effect, GuardInput
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
+from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.node.memory import restore_patch
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_wait
@@ -35,15 +32,12 @@ from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.lifecycle.startup.reuse import find_reusable_startup
-from homelab_autoscaler.maintenance.plan import expiry_to_set, next_wake, plan_wakes, wake_request
-from homelab_autoscaler.maintenance.record import INTERRUPTIONS
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
 from homelab_autoscaler.reclaim.restore import return_annotations
-from homelab_autoscaler.schedule.backend.slot import find_claim_blocker, plan_return
+from homelab_autoscaler.schedule.backend.slot import plan_return
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import is_requested_by
-from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -51,8 +45,8 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.intent import Release
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 T = TypeVar("T", bound=KubeObject)
@@ -68,7 +62,7 @@ def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Step
 
 def _report_prediction(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     assert snapshot.freeze is not None  # A dry run counts as a freeze.
-    _, node_kept = deps.node_retention.assess(snapshot)
+    _, node_kept = deps.node_deleter.retention.assess(snapshot)
     # Predict without the dry run, or its freeze would block every operation.
     prediction = _Prediction(deps, replace(snapshot, dry_run=False), keeps_node=node_kept.status == "True")
     reported = [node_kept]
@@ -94,6 +88,10 @@ class _Prediction:
         self._actions: list[str] = []
         self._delay = ""
 
+    @property
+    def _inputs(self) -> IntentInput:
+        return IntentInput(self._snapshot, self._deps.settings, self._deps.operator)
+
     def describe(self) -> str:
         """Return the planned actions as a phrase that follows "would", or "" if there are none."""
         self._record_power_on()
@@ -102,7 +100,7 @@ class _Prediction:
         if self._snapshot.is_reclaimed:
             self._follow_reclaim()
         if not self._snapshot.is_reclaimed:
-            for claim in self._snapshot.claims:
+            for claim in [claim for claim in self._snapshot.claims if claim.active]:
                 self._follow_claim(claim)
             self._clean_up_powered_off()
             self._add_due_claim()
@@ -121,7 +119,7 @@ class _Prediction:
             return
         return_at = snapshot.now if snapshot.is_returning else None
         if return_at is None and (schedule := effective_schedule(snapshot.schedules)) is not None:
-            is_requested = self._deps.schedules.due_request(snapshot) is not None
+            is_requested = self._deps.operator.schedules.due_request(snapshot) is not None
             _, return_at = plan_return(schedule, snapshot, window_requests_machine=is_requested)
         if return_at is None or snapshot.now < return_at:
             self._recheck(return_at)
@@ -132,57 +130,29 @@ class _Prediction:
                 return_annotations(snapshot, returned_at, timedelta(seconds=self._deps.settings.return_grace))
             )
         returned = replace(self._snapshot, reclaim=None)
-        has_request = self._deps.schedules.due_request(returned) or any(c.wants_machine for c in returned.claims)
+        has_request = self._deps.operator.schedules.due_request(returned) or any(
+            c.wants_machine for c in returned.claims
+        )
         if has_request or returned_at is not None:
             self._snapshot = returned
 
     def _follow_claim(self, claim: NodeClaim) -> None:
-        """Fail or release the claim, as the claim controller or a schedule would."""
+        """Fail or release the claim, as the claim controller or a claim source would."""
         deps, snapshot = self._deps, self._snapshot
-        if not claim.active:
-            return
         if not claim.status.attempt:
-            claim = _with_status(claim, attempt=attempt_number(deps, snapshot.slot, claim, snapshot.now))
+            claim = _with_status(claim, attempt=attempt_number(deps.settings, snapshot.slot, claim, snapshot.now))
             self._put(claim)
-        if snapshot.owning_claim and claim.uid == snapshot.owning_claim.uid and (expires_at := expiry_to_set(snapshot)):
-            claim = claim.model_copy(update={"spec": claim.spec.model_copy(update={"expires_at": expires_at})})
-        extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
-        self._recheck(extension_end)
         if (failure := find_failure(deps, snapshot, claim)) is not None:
             self._actions.append(f"fail claim {claim.name} ({failure.reason})")
             self._put(_with_status(claim, phase=ClaimPhase.FAILED, reason=failure.reason, finished_at=snapshot.now))
         elif claim.is_starting_up and (job := snapshot.unrecorded_startup_job) is not None:
             self._follow_failed_startup(claim, job)
-        elif (shed := claim_to_shed(snapshot, deps.settings, RunningOperatorState(deps))) and shed.uid == claim.uid:
-            self._release(claim, Reason.UPS_SHED, "the pool is shed because of a power cut")
-        elif is_expired(claim, snapshot.now) and not extension_end:
-            self._release(claim, Reason.EXPIRED, "it has expired")
-        elif claim.wants_machine and (objection := deps.schedules.objection_to(snapshot, claim)):
-            self._follow_schedule_end(claim, objection)
-        elif is_candidate(claim, snapshot.group):
-            self._follow_idle_timeout(claim)
-        else:
-            self._recheck(claim.spec.expires_at)
-
-    def _follow_schedule_end(self, claim: NodeClaim, objection: str) -> None:
-        deps, snapshot = self._deps, self._snapshot
-        schedule = effective_schedule(snapshot.schedules)
-        is_killed = schedule is not None and schedule.spec.kill_switch
-        self._release(claim, Reason.KILL_SWITCH if is_killed else Reason.SCHEDULE_ENDED, objection)
-        grace_end = schedule.status.next_cleanup if schedule is not None and not is_killed else None
-        if grace_end is not None and snapshot.now < grace_end and not deps.evictor.is_empty(snapshot.node_name):
-            self._note_delay(f"the schedule's grace period lasts until {format_time(grace_end)}", grace_end)
-
-    def _follow_idle_timeout(self, claim: NodeClaim) -> None:
-        deps, now = self._deps, self._snapshot.now
-        self._recheck(deps.after_retry_interval(now))  # Pods do not trigger a reconcile of the slot.
-        view = deps.workloads.view()
-        usage = Usage(view, deps.options.wake_trigger, now) if view else None
-        for candidate in plan_releases(usage, deps.protection, deps.settings) if usage else ():
-            if candidate.claim.uid == claim.uid and candidate.is_free:
-                self._release(claim, Reason.IDLE, "no pod needs the machine")
-                if now < candidate.due_at:
-                    self._note_delay("the machine has to be idle for wakeOnDemand.idleTimeout", None)
+        elif claim.wants_machine:
+            intents = [ending_intent(self._inputs, claim), *self._inputs.intents()]
+            self._recheck(*(intent.recheck_at for intent in intents))
+            releases = [intent.release for intent in intents if intent.release]
+            if release := min(releases, key=lambda release: bool(release.delay), default=None):
+                self._release(claim, release)
 
     def _follow_failed_startup(self, claim: NodeClaim, job: Job) -> None:
         now = self._snapshot.now
@@ -193,11 +163,12 @@ class _Prediction:
             self._annotate(pending_shutdown.removed_annotation(self._snapshot.slot))
         self._put(failed)
 
-    def _release(self, claim: NodeClaim, reason: Reason, cause: str) -> None:
-        snapshot = self._snapshot
-        self._actions.append(f"release claim {claim.name} ({cause})")
+    def _release(self, claim: NodeClaim, release: Release) -> None:
+        snapshot, reason = self._snapshot, release.reason
+        self._actions.append(f"release claim {claim.name} ({release.cause})")
         if snapshot.freeze is not None and snapshot.must_postpone_release(claim):
             self._note_delay(snapshot.freeze.message, snapshot.freeze.until)
+        self._note_delay(release.delay, None)
         if claim.committed:
             self._put(_with_metadata(claim, {names.ANNOTATION_END_REASON: reason}, deletion_timestamp=snapshot.now))
         else:
@@ -223,9 +194,13 @@ class _Prediction:
             self._snapshot = replace(self._snapshot, node=None)
 
     def _add_due_claim(self) -> None:
-        """Add the claim that a schedule, a manual request or a maintenance wake would create."""
-        deps, snapshot = self._deps, self._snapshot
-        request = self._schedule_request() or due_request(deps, snapshot) or self._maintenance_request()
+        """Add the claim that the slot controller or a source's own controller would create."""
+        deps, snapshot, inputs = self._deps, self._snapshot, self._inputs
+        request = due_request(inputs)
+        for row in () if any(claim.active for claim in snapshot.claims) else inputs.operator.intent_rows:
+            intent = row.decide(inputs)
+            self._recheck(intent.recheck_at)
+            request = request or (intent.request if row.has_controller else None)
         if request is None:
             return
         claim = deps.claim_factory.build(snapshot.slot, request)
@@ -237,28 +212,6 @@ class _Prediction:
                 self._put(_with_status(predecessor, phase=ClaimPhase.FAILED, reason=Reason.SUPERSEDED))
         self._put(_with_status(claim, attempt=1))
         self._actions.append(f"create claim {claim.name} for {request.source.description}")
-
-    def _schedule_request(self) -> ClaimRequest | None:
-        deps, snapshot = self._deps, self._snapshot
-        request = deps.schedules.due_request(snapshot)
-        if request is None:
-            return None
-        blocker = find_claim_blocker(deps, snapshot)
-        self._recheck(blocker.requeue_at if blocker else None)
-        return None if blocker else request
-
-    def _maintenance_request(self) -> ClaimRequest | None:
-        deps, snapshot = self._deps, self._snapshot
-        wake = next_wake(snapshot, deps.settings)
-        self._recheck(wake.at if wake else None)
-        if wake is None or snapshot.group is None or not wake.should_start(snapshot.now):
-            return None
-        uninterrupted = (claim for claim in snapshot.claims if claim.status.reason not in INTERRUPTIONS)
-        if any(needs_summary(claim, snapshot.slot.status.last_claim) for claim in uninterrupted):
-            return None  # A claim has only just ended. A real run records that first, which postpones the wake.
-        others = [other for other in deps.pool_snapshots(snapshot.group) if other.key != snapshot.key]
-        is_first = plan_wakes([snapshot, *others], deps.settings)[snapshot.slot.name].should_start(snapshot.now)
-        return wake_request(snapshot.group) if is_first else None
 
     def _follow_operation(self) -> None:
         snapshot, claim, name = self._snapshot, self._snapshot.owning_claim, self._snapshot.slot.name
@@ -286,13 +239,15 @@ class _Prediction:
         """Describe the operation, or what happens instead. A guard that only delays must not hide a later one."""
         deps, snapshot, claim = self._deps, self._snapshot, self._snapshot.owning_claim
         name, claim_uid = snapshot.slot.name, claim.uid if claim else ""
-        inputs = GuardInput(operation, snapshot, deps.settings, RunningOperatorState(deps), claim_uid, job)
+        inputs = GuardInput(operation, snapshot, deps.settings, deps.operator, claim_uid, job)
         for blocked in all_blockers(inputs, assume_due=True):
             self._recheck(blocked.until)
             if blocked.alternative is not None:
                 values = {"name": name, "node": snapshot.node_name, "pool": snapshot.slot.group}
                 self._actions.append(blocked.alternative.value.format(message=blocked.message, **values))
-                if blocked.alternative is Alternative.LEAVE_TO_OWNER and deps.schedules.is_claim_due(snapshot.slot):
+                if blocked.alternative is Alternative.LEAVE_TO_OWNER and deps.operator.schedules.is_claim_due(
+                    snapshot.schedules, snapshot.now
+                ):
                     self._note_delay("its schedule requests it, but cannot claim it yet", None)
                 return
             if blocked.effect is Effect.CANCEL:
@@ -330,9 +285,8 @@ class _Prediction:
         self._delay = self._delay or message
         self._recheck(until)
 
-    def _recheck(self, at: datetime | None) -> None:
-        if at is not None and at > self._snapshot.now:
-            self.recheck_at = min(at, self.recheck_at or at)
+    def _recheck(self, *times: datetime | None) -> None:
+        self.recheck_at = min((at for at in (self.recheck_at, *times) if at and at > self._snapshot.now), default=None)
 
 
 def _shutdown_reason(claim: NodeClaim | None) -> str:

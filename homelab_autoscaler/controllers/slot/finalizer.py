@@ -23,7 +23,6 @@ from homelab_autoscaler.controllers.slot import cleanup, conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult
 from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, on_demand_taint_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
@@ -49,12 +48,12 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     if names.FINALIZER_SLOT not in slot.metadata.finalizers:
         # The finalizer is already gone, for example removed by a user. Keep managing a machine that may be on.
         return CONTINUE if claim_holds_machine or snapshot.has_pending_shutdown else STOP
-    others = {entry.other.uid: entry.other for entry in find_device_conflicts(slot, deps.slots_for_device)}
+    others = {entry.other.uid: entry.other for entry in find_device_conflicts(slot, deps.cached.slots_for_device)}
     for other in others.values():
         cleanup.update_shared_devices(deps, other)  # The other slot may not be reconciled before this one is gone.
     # A newer operator version may identify the devices of an unsupported spec differently.
     must_wait = snapshot.reclaim or slot.spec.unsupported_reason
-    conflict = None if must_wait else RunningOperatorState(deps).contested_device(slot, Operation.SHUTDOWN_NODE)
+    conflict = None if must_wait else deps.operator.contested_device(slot, Operation.SHUTDOWN_NODE)
     if conflict is not None:
         _give_up_shutdown(deps, snapshot, conflict)
     if conflict is not None or conditions.is_abandoned(slot):
@@ -103,7 +102,7 @@ def _belongs_to_other_slot(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Return whether another slot with the same node name owns the machine, and will therefore power it off."""
     if snapshot.namespace_conflict:
         return True
-    slots_with_same_node = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
+    slots_with_same_node = deps.cached.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
     return conditions.find_older_slot(snapshot.slot, slots_with_same_node) is not None
 
 

@@ -1,4 +1,4 @@
-"""Records a slot's manual request and shed claim, and creates successors. `lifecycle/handover.py` decides on them.
+"""Creates and releases claims for a handover, and for the sources that have no controller of their own.
 
 Each write is decided again on an uncached read, because a stale cache could undo a user's delete.
 """
@@ -18,32 +18,38 @@ from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import handover
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.ups.shedding import desired_record
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState, ScheduleLookup
+    from homelab_autoscaler.lifecycle.intent import Release
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
 
 def record_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
     """Update the slot's `manual-request` and `shed-claim` annotations. An invalid value is removed."""
-    snapshot = deps.uncached_snapshots.read(*cached.key) if _annotation_changes(deps, cached) else None
+    snapshot = (
+        deps.uncached_snapshots.read(*cached.key) if _annotation_changes(cached, deps.settings, deps.operator) else None
+    )
     if snapshot is None:
         return CONTINUE
-    if changes := _annotation_changes(deps, snapshot):
+    if changes := _annotation_changes(snapshot, deps.settings, deps.operator):
         patch_slot_metadata(deps.client, snapshot.slot, {"annotations": changes})
     return stop_and_requeue(deps, cached)
 
 
-def _annotation_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:
-    operator = RunningOperatorState(deps)
-    claim, shed = handover.find_manual_request(snapshot, operator), desired_record(snapshot, deps.settings, operator)
+def _annotation_changes(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> dict[str, str | None]:
+    claim, shed = handover.find_manual_request(snapshot, operator), desired_record(snapshot, settings, operator)
     desired = {
         names.ANNOTATION_MANUAL_REQUEST: claim.uid if claim else None,
         names.ANNOTATION_SHED_CLAIM: shed.serialize() if shed else None,
@@ -51,13 +57,38 @@ def _annotation_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     return {key: value for key, value in desired.items() if snapshot.slot.metadata.annotations.get(key) != value}
 
 
-def renew_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Claim a machine that is off again for its manual request or shed claim, or report the backoff."""
-    request = handover.find_successor_request(snapshot, RunningOperatorState(deps))
-    if request is None or any(claim.active for claim in snapshot.claims):
+def release_unwanted_claim(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
+    """Release the owning claim for a source that has no controller of its own."""
+    release, recheck_at = _find_release(IntentInput(cached, deps.settings, deps.operator))
+    if release is None:
+        return StepResult(recheck_at)
+    snapshot = deps.uncached_snapshots.read(*cached.key)
+    if snapshot is not None and snapshot.owning_claim is not None:
+        release, _ = _find_release(IntentInput(snapshot, deps.settings, deps.operator.with_uncached_reads()))
+        if release is not None:
+            deps.claim_factory.release(snapshot.owning_claim, release.reason)
+    return stop_and_requeue(deps, cached)
+
+
+def _find_release(inputs: IntentInput) -> tuple[Release | None, datetime | None]:
+    """Return the release that is due, and when to ask the sources again."""
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    intents = list(inputs.intents(skip_controllers=True))
+    recheck_at = min((at for intent in intents if (at := intent.recheck_at) and at > snapshot.now), default=None)
+    if claim is None or not claim.wants_machine or (snapshot.freeze and snapshot.must_postpone_release(claim)):
+        return None, recheck_at
+    return next(filter(None, (intent.due_release for intent in intents)), None), recheck_at
+
+
+def claim_if_requested(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Claim a machine for a manual request, a shed claim or a source without a controller. Report any backoff."""
+    if any(claim.active for claim in snapshot.claims):
         return CONTINUE
-    if not request.source.restored_after_power_cut:
-        return CONTINUE  # The source has a controller that creates its claims.
+    request = handover.find_successor_request(
+        IntentInput(snapshot, deps.settings, deps.operator), skip_controllers=True
+    )
+    if request is None:
+        return CONTINUE
     if hand_over(deps, snapshot):
         return stop_and_requeue(deps, snapshot)
     due_at = handover.successor_due_at(snapshot, deps.settings)
@@ -69,21 +100,23 @@ def replace_background_claim(deps: ControllerDependencies, snapshot: SlotSnapsho
     """Hand the machine of a background claim over to its schedule as soon as a window requests it."""
     return (
         stop_and_requeue(deps, snapshot)
-        if _yields_to_schedule(deps, snapshot) and hand_over(deps, snapshot)
+        if _yields_to_schedule(snapshot, deps.operator.schedules) and hand_over(deps, snapshot)
         else CONTINUE
     )
 
 
-def _yields_to_schedule(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+def _yields_to_schedule(snapshot: SlotSnapshot, schedules: ScheduleLookup | None) -> bool:
     claim = snapshot.owning_claim
     is_background = claim is not None and claim.wants_machine and source_of(claim).is_background
-    return is_background and deps.schedules.due_request(snapshot) is not None
+    return is_background and schedules is not None and schedules.due_request(snapshot) is not None
 
 
 def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     """Create the successor of the owning claim if it is due. Return whether it was created."""
-    snapshot = deps.uncached_snapshots.read(*cached.key) if due_request(deps, cached) else None
-    request = due_request(deps, snapshot, uncached=True) if snapshot else None
+    is_due = due_request(IntentInput(cached, deps.settings, deps.operator))
+    snapshot = deps.uncached_snapshots.read(*cached.key) if is_due else None
+    uncached = deps.operator.with_uncached_reads()
+    request = due_request(IntentInput(snapshot, deps.settings, uncached)) if snapshot else None
     if snapshot is None or request is None:
         return False
     try:
@@ -94,14 +127,14 @@ def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     return True
 
 
-def due_request(deps: ControllerDependencies, snapshot: SlotSnapshot, *, uncached: bool = False) -> ClaimRequest | None:
+def due_request(inputs: IntentInput) -> ClaimRequest | None:
     """Return the successor that is to be created now, or None. This writes nothing."""
-    claim = snapshot.owning_claim
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     is_current = claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now)
-    if is_current and not _yields_to_schedule(deps, snapshot):
+    if is_current and not _yields_to_schedule(snapshot, inputs.operator.schedules):
         return None  # The claim was extended, or it is the successor.
-    request = handover.find_successor_request(snapshot, RunningOperatorState(deps, uncached=uncached))
-    due_at = handover.successor_due_at(snapshot, deps.settings)
+    request = handover.find_successor_request(inputs)
+    due_at = handover.successor_due_at(snapshot, inputs.settings)
     if request is None or due_at is None or snapshot.now < due_at:
         return None
     if claim is not None and claim.active:

@@ -23,6 +23,7 @@ from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
+from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, next_event
@@ -84,9 +85,10 @@ def watch_unsuspended_job(deps: ControllerDependencies, snapshot: SlotSnapshot) 
 
 def cancel_obsolete_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Delete the running startup Job of a claim that no longer wants its machine."""
-    if deps.startup_canceller.step(snapshot):
+    canceller = StartupCanceller(deps.job_stopper, deps.locks, deps.pods, deps.unlaunched)
+    if canceller.step(snapshot):
         return stop_and_requeue(deps, snapshot)
-    return StepResult(deps.startup_canceller.next_check_at(snapshot))
+    return StepResult(canceller.next_check_at(snapshot))
 
 
 def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

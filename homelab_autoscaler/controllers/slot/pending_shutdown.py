@@ -14,7 +14,6 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
@@ -131,7 +130,7 @@ def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: 
     A non-empty `warning` goes into the PowerUnknown condition first, so that a crash after the removal cannot lose it.
     """
     if warning:
-        SlotConditionWriter(deps.client, deps.clock, deps.recorder).set(
+        deps.slot_status.set_conditions(
             snapshot.slot, new_condition(SlotCondition.POWER_UNKNOWN, True, "ShutdownNotConfirmed", warning)
         )
     annotations = {

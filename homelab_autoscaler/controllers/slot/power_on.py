@@ -133,7 +133,7 @@ def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Step
     if claim is not None and claim.active:
         if power_on.has_outlived_claim(snapshot, deps.settings):
             return CONTINUE  # The claim controller completes the claim first.
-    elif deps.schedules.is_claim_due(snapshot.slot) and not snapshot.slot.deleting:
+    elif deps.operator.schedules.is_claim_due(snapshot.schedules, snapshot.now) and not snapshot.slot.deleting:
         return CONTINUE
     if current_drain_start(snapshot) is None and not _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
         return stop_and_requeue(deps, snapshot)

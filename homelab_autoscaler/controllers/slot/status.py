@@ -58,7 +58,7 @@ _MANAGED_CONDITIONS: Final = (
 
 def find_error(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Condition | None:
     """Return the condition of a slot that is misconfigured or in a namespace where no Job can run, or None."""
-    error = conditions.find_config_error(deps, deps.options.pod_policy, snapshot)
+    error = conditions.find_config_error(deps.cached, deps.protection, deps.options.pod_policy, snapshot)
     if error is None and deps.options.namespace is None and not deps.jobs.is_permitted_in(snapshot.slot.namespace):
         return conditions.namespace_not_prepared_condition(snapshot.slot)  # The denied request causes the retries.
     return error
@@ -117,7 +117,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         publish_if_changed(deps, snapshot, warning, reason=warning.type)
         changes.append(warning)
     changes += boot_failed_conditions(slot, MaintenanceRecord.read(slot))
-    renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
+    renamed = conditions.renamed_node_condition(snapshot, deps.cached.slots_for_node)
     # This is a NeedsHuman condition. It must not replace one that reports another problem.
     if renamed is not None and all(entry.type != renamed.type for entry in changes):
         changes.append(renamed)

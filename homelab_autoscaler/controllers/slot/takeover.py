@@ -56,7 +56,7 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
         message = f"the slot is not taken over yet: {reason}" if reason else _describe_dry_run(deps, snapshot)
         waiting = new_condition(SlotCondition.WAITING, True, TAKEOVER if reason else FreezeCause.DRY_RUN, message)
         cleared_conditions = [kind for kind in _ERROR_CONDITIONS if error is None or kind != error.type]
-        deps.slot_conditions.set(slot, *filter(None, (waiting, error)), drop=cleared_conditions)
+        deps.slot_status.set_conditions(slot, *filter(None, (waiting, error)), drop=cleared_conditions)
         return StepResult(deps.after_retry_interval(snapshot.now))
     _adopt_cordon(deps, snapshot)
     if _mark_storage_unknown(deps, snapshot) or any(_convert_claim(deps, snapshot, claim) for claim in snapshot.claims):
@@ -94,7 +94,7 @@ def _describe_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> s
 
 def _describe_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
     """Return why the takeover has to wait, or ""."""
-    if message := deps.previous_controller.describe_active_controller(snapshot.now):
+    if message := deps.operator.other_controller(snapshot.now):
         return message
     for job in snapshot.unfinished_jobs():
         if (identity := identify_job(job)) is not None and not identity.from_env:

@@ -1,14 +1,19 @@
-"""The state of the running operator that guards read, in addition to a slot's snapshot."""
+"""The state of the running operator that guards and claim sources read, in addition to a slot's snapshot."""
 
 from __future__ import annotations
 
+from copy import copy
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.guards.base import OperatorState
+from homelab_autoscaler.lifecycle.other_controllers import HOMECLUSTER, ControllerDetector
+from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown
+from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.slot.device_conflicts import (
     devices_of_slot,
@@ -23,8 +28,9 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Group, NodeClaim
-    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.guards.base import ScheduleLookup
+    from homelab_autoscaler.lifecycle.intent import IntentRow
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
@@ -35,23 +41,55 @@ if TYPE_CHECKING:
 class RunningOperatorState(OperatorState):
     """Reads the state from the caches and the memory of the running operator.
 
-    Args:
-        deps: The lifecycle's dependencies.
-        uncached: Ask the API server instead of the caches about other startups, other slots and pods.
+    Attributes:
+        checked_ups: The namespace and name of each Group whose UPS the UPS controller has tried to read.
     """
 
-    def __init__(self, deps: Dependencies, *, uncached: bool = False) -> None:
+    schedules: ScheduleLookup
+
+    def __init__(self, deps: Dependencies, schedules: ScheduleLookup, intent_rows: Sequence[IntentRow]) -> None:
+        super().__init__(schedules, intent_rows)
+        self.protection, self.started_at = deps.protection, deps.clock.now()
+        self.checked_ups: set[tuple[str, str]] = set()
         self._deps = deps
-        self._uncached = uncached
-        self.protection, self.started_at = deps.protection, deps.started_at
+        self._previous_controller = ControllerDetector(deps.client, HOMECLUSTER)
+        self._cooldown = DeviceCooldown(deps.cached.jobs, deps.settings.device_pause)
+
+    def with_uncached_reads(self) -> RunningOperatorState:
+        """Return the same state, but ask the API server about other startups, other slots and pods."""
+        state = copy(self)
+        state.uncached = True
+        return state
+
+    def pool_snapshots(self, group: Group, /) -> Sequence[SlotSnapshot]:
+        """Read the snapshots from the cache. Only their claims are ever read from the API server."""
+        deps = self._deps
+        slots = deps.cached.slots_of_pool(group.namespace, group.name)
+        snapshots = [snapshot for slot in slots if (snapshot := deps.snapshots.read(slot.namespace, slot.name))]
+        if not self.uncached:
+            return snapshots
+        claims = list_claims_for_slots(deps.client, group.namespace, {slot.name for slot in slots})
+        return [
+            replace(snapshot, claims=tuple(claim for claim in claims if claim.slot_name == snapshot.slot.name))
+            for snapshot in snapshots
+        ]
+
+    def is_node_empty(self, node_name: str, /) -> bool:
+        """List the node's pods on the API server."""
+        return is_node_empty(self._deps.client, node_name)
 
     def pool_claims(self, slot: Node, /) -> Sequence[NodeClaim]:
         """Read the pool's claims from the cache."""
-        return pool_claims(self._deps.slots.by_index(INDEX_GROUP, f"{slot.namespace}/{slot.group}"), self._deps.claims)
+        return pool_claims(self._deps.cached.slots_of_pool(slot.namespace, slot.group), self._deps.cached.claims)
+
+    def other_slots_for_node(self, slot: Node, /) -> Sequence[Node]:
+        """Look the Node name up in the cache."""
+        slots = self._deps.cached.slots_for_node(slot.spec.kubernetes_node_name)
+        return [other for other in slots if other.uid != slot.uid]
 
     def has_slot_for(self, node_name: str, /) -> bool:
         """Look the Node name up in the cache."""
-        return bool(self._deps.slots_for_node(node_name))
+        return bool(self._deps.cached.slots_for_node(node_name))
 
     def contested_device(self, slot: Node, operation: Operation, /) -> DeviceConflict | FormerConflict | None:
         """Compare the slot's devices with those of all other slots.
@@ -60,10 +98,10 @@ class RunningOperatorState(OperatorState):
         would harm the other slot's machine, even after the other slot was deleted.
         """
         deps = self._deps
-        slots_by_device: SlotsByDevice = deps.slots_for_device
+        slots_by_device: SlotsByDevice = deps.cached.slots_for_device
         snapshots: SnapshotReader = deps.snapshots
-        if self._uncached and any(devices_of_slot(slot)):
-            slots_by_device = index_by_device(deps.client.list(Node, deps.watch_namespace).items)
+        if self.uncached and any(devices_of_slot(slot)):
+            slots_by_device = index_by_device(deps.client.list(Node, deps.options.namespace).items)
             snapshots = deps.uncached_snapshots
         for conflict in find_device_conflicts(slot, slots_by_device):
             if not conflict.keeps_device:
@@ -73,22 +111,13 @@ class RunningOperatorState(OperatorState):
                 return conflict
         return find_former_conflict(slot) if operation is Operation.SHUTDOWN_NODE else None
 
-    def successor_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
-        """Ask the snapshot's schedule, and then each of the other sources."""
-        others = (lookup(snapshot, uncached=self._uncached) for lookup in self._deps.successor_lookups)
-        return self._deps.schedules.due_request(snapshot) or next(filter(None, others), None)
-
-    def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim | None, /) -> str:
-        """Evaluate the snapshot's schedules."""
-        return self._deps.schedules.objection_to(snapshot, claim)
-
     def has_checked_ups(self, group: Group, /) -> bool:
         """Look up what the UPS controller has done."""
-        return (group.namespace, group.name) in self._deps.checked_ups
+        return (group.namespace, group.name) in self.checked_ups
 
     def other_controller(self, now: datetime, /) -> str | None:
         """Read that controller's Lease."""
-        return self._deps.previous_controller.describe_active_controller(now)
+        return self._previous_controller.describe_active_controller(now)
 
     def denied_until(self, snapshot: SlotSnapshot, /) -> datetime | None:
         """Look up the denials that this process has seen."""
@@ -100,10 +129,10 @@ class RunningOperatorState(OperatorState):
 
     def throttle_wait(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
         """Ask the boot throttle. Only the uncached check can delay a startup that already has a suspended Job."""
-        if self._uncached:
+        if self.uncached:
             return self._deps.startup_throttle.check_uncached(snapshot)
         return self._deps.startup_throttle.check(snapshot) if job is None else None
 
     def cooldown_until(self, job: Job, now: datetime, /) -> datetime | None:
         """Look up the cached Jobs that used the same devices."""
-        return self._deps.device_cooldown.available_at(job, now)
+        return self._cooldown.available_at(job, now)

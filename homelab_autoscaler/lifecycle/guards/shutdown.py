@@ -11,6 +11,7 @@ from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
+from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 def still_requested(inputs: GuardInput) -> Blocked | None:
     """A machine that another source requests is handed over to a new claim instead of being shut down."""
-    request = find_successor_request(inputs.snapshot, inputs.operator)
+    request = find_successor_request(IntentInput(inputs.snapshot, inputs.settings, inputs.operator))
     if request is None:
         return None
     due_at = successor_due_at(inputs.snapshot, inputs.settings)

@@ -23,7 +23,6 @@ import structlog
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -62,7 +61,7 @@ def check_guards(ctx: TransitionContext, operation: Operation, uncached: SlotSna
     """Evaluate the operation's guards on an uncached snapshot, which is None if the slot is gone."""
     if uncached is None:
         return Blocked.without_condition("SlotDeleted", "the slot was deleted", Effect.CANCEL)
-    state = RunningOperatorState(ctx.deps, uncached=True)
+    state = ctx.deps.operator.with_uncached_reads()
     return first_blocker(GuardInput(operation, uncached, ctx.deps.settings, state, ctx.claim_uid, ctx.job))
 
 
@@ -140,7 +139,7 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     if remaining:
         return Blocked.without_condition("DrainIncomplete", remaining, Effect.DELAY)
     digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
-    command = build_power_command(uncached.slot, _POWER_ACTIONS[operation], ctx.deps.job_options.driver_image())
+    command = build_power_command(uncached.slot, _POWER_ACTIONS[operation], ctx.deps.options.jobs.driver_image())
     if digest != command.digest():
         return Blocked.without_condition(
             "JobOutdated",

@@ -18,7 +18,6 @@ import structlog
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import GuardInput
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
@@ -131,6 +130,6 @@ def _guard_message(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> str:
         return ""  # The newer claim is about to reuse this startup.
     operation = Operation.START_NODE if is_startup else Operation.SHUTDOWN_NODE
     # The Job may have been created for an earlier claim. It serves the current one if that needs the same operation.
-    inputs = GuardInput(operation, snapshot, deps.settings, RunningOperatorState(deps), claim.uid if claim else "", job)
+    inputs = GuardInput(operation, snapshot, deps.settings, deps.operator, claim.uid if claim else "", job)
     blocked = first_blocker(inputs)
     return blocked.message if blocked else ""

@@ -23,7 +23,6 @@ import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
-from homelab_api.core import Job
 from homelab_api.meta import abbreviate, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
@@ -46,6 +45,7 @@ from homelab_autoscaler.slot import annotation_values
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from homelab_api.core import Job
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
@@ -208,7 +208,7 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     # `power_status` keeps the device's latest answer in memory, for the slot's `Power` condition. After a restart,
     # recover that answer from the last lifecycle Job, unless a probe has started since that Job ended.
     deps.power_status.catch_up(snapshot, record.started_at)
-    probe_jobs = deps.cache.lister(Job).by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")
+    probe_jobs = deps.cached.jobs.by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")
     job = next(iter(probe_jobs), None)
     if job is None or (job.uid == record.job_uid and _has_transcript(job)):
         return _start_probe_if_due(deps, snapshot, record, job)
@@ -245,7 +245,7 @@ def _start_probe_if_due(
     if kept_job is not None:
         deps.jobs.delete(kept_job)
         return None  # So does the deletion.
-    image = deps.job_options.driver_image()
+    image = deps.options.jobs.driver_image()
     if not user_requested:
         command = build_power_probe_command(slot, image)
     elif trigger.startswith(MAC_PROBE_PREFIX):
@@ -298,7 +298,7 @@ def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, r
         slot,
         claim=None,
         command=command,
-        options=deps.job_options,
+        options=deps.options.jobs,
         pool_nodes=deps.pool_node_names(),
     )
     _write_record(deps, slot, record)  # This fails with a conflict if the slot has been locked in the meantime.

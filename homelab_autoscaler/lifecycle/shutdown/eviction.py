@@ -106,6 +106,15 @@ def list_unfinished_pods(
         return error.items, error
 
 
+def is_node_empty(client: Client, node_name: str) -> bool:
+    """Return whether a drain has no pod to remove. False if the pods cannot be listed."""
+    try:
+        pods, incomplete = list_unfinished_pods(client, node_name)
+    except ApiError:
+        return False
+    return incomplete is None and not any(map(needs_eviction, pods))
+
+
 def is_overdue(pod: Pod, now: datetime) -> bool:
     """Return whether the pod is still terminating well after its grace period, so that it may never disappear."""
     grace_ends_at = pod.metadata.deletion_timestamp
@@ -139,13 +148,6 @@ class PodEvictor:
         """List the pods that still have to be removed, by default in a drain. See `list_unfinished_pods`."""
         pods, incomplete = list_unfinished_pods(self._client, node_name, resume=resume)
         return sorted(filter(must_go, pods), key=lambda pod: (pod.namespace, pod.name)), incomplete
-
-    def is_empty(self, node_name: str) -> bool:
-        """Return whether a drain has no pod to remove. False if the pods cannot be listed."""
-        try:
-            return self.remaining_pods(node_name) == ([], None)
-        except ApiError:
-            return False
 
     def step(self, node_name: str, remaining: Sequence[Pod], started_at: datetime) -> EvictionProgress:
         """Evict as many pods as the time limit of one step allows.

@@ -24,8 +24,8 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request
+from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, shutdown_job_name
@@ -262,7 +262,7 @@ def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait 
 
 def _wait_for_successor(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait | None:
     """Stop the drain if a source requests the machine, for example for a pod that arrived just before the cordon."""
-    request = find_successor_request(snapshot, RunningOperatorState(ctx.deps, uncached=True))
+    request = find_successor_request(IntentInput(snapshot, ctx.deps.settings, ctx.deps.operator.with_uncached_reads()))
     if request is None:
         return None
     waiting = conditions.still_requested(describe_successor(snapshot, request, due_at=None))
@@ -332,7 +332,7 @@ def _write_record(ctx: TransitionContext, record: ShutdownRecord) -> None:
 
 
 def _job_manifest(ctx: TransitionContext, name: str) -> JsonObject:
-    options = ctx.deps.job_options
+    options = ctx.deps.options.jobs
     pool_nodes = ctx.deps.pool_node_names()
     command = build_power_command(ctx.slot, PowerAction.OFF, options.driver_image())
     return build_job(name, names.JOB_TYPE_SHUTDOWN, ctx.slot, ctx.claim, command, options, pool_nodes)

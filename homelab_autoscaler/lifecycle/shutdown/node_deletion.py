@@ -42,7 +42,7 @@ class NodeDeleter:
     ) -> None:
         self._client = client
         self._nodes = nodes
-        self._retention = retention
+        self.retention = retention
         self._volumes = volumes
         self._recorder = recorder
         self._settings = settings
@@ -52,7 +52,7 @@ class NodeDeleter:
 
         A boot does not wait for volumes to detach. If any may still be attached, the kubelet reuses the Node.
         """
-        return self._retention.may_delete(snapshot, node) and self._volumes.attached(node) == []
+        return self.retention.may_delete(snapshot, node) and self._volumes.attached(node) == []
 
     def delete_or_wait(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
         """Delete the slot's Node, unless `NodeRetention` keeps it.
@@ -71,7 +71,7 @@ class NodeDeleter:
         node = snapshot.node
         if node is None or node.deleting:
             return None  # A terminating Node is only waiting for other controllers' finalizers.
-        if not self._retention.may_delete(snapshot, node):
+        if not self.retention.may_delete(snapshot, node):
             return None
         deadline = snapshot.now if off_since is None else off_since + timedelta(seconds=self._settings.node_detach_wait)
         attached_volumes = self._volumes.attached(node)

@@ -141,8 +141,8 @@ def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the startup Job, or find the one that an earlier try created."""
     deps, claim = ctx.deps, ctx.require_claim()
     name = startup_job_name(claim.name, claim.uid)
-    command = build_power_command(ctx.slot, PowerAction.ON, deps.job_options.driver_image())
-    body = build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, deps.job_options, deps.pool_node_names())
+    command = build_power_command(ctx.slot, PowerAction.ON, deps.options.jobs.driver_image())
+    body = build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, deps.options.jobs, deps.pool_node_names())
     try:
         ctx.job = deps.jobs.ensure(body, claim.uid)
     except JobNameConflictError as error:

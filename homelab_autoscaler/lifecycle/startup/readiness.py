@@ -39,6 +39,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
     ready_patch,
     undrain_patch,
 )
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
@@ -140,7 +141,12 @@ def _label_node(
     """Apply the on-demand taint, labels, annotations and providerID. Return an error message, or "" on success."""
     if deps.protection_reason(snapshot):
         # This may end the protection.
-        node = mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node) or node
+        node = (
+            mark_pool_member(
+                NodeWriter(deps.client, deps.protection.removal_reason), snapshot, deps.protection.own_node
+            )
+            or node
+        )
     # The node works without the taint, so a policy that denies it must not fail the startup.
     patch = on_demand_taint_patch(node, snapshot.slot, snapshot.group)
     node, _ = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
@@ -229,7 +235,10 @@ def _open_gate(
     if fresh_claim.uid != claim.uid or not fresh_claim.is_starting_up:
         # The claim is already deleting, terminal or ready.
         return deps.after_requeue_delay(snapshot.now), ""
-    if foreign_namespace(node, snapshot.slot) or deps.identity_checker.check(snapshot.slot, node).wrong_machine_message:
+    if (
+        foreign_namespace(node, snapshot.slot)
+        or deps.snapshots.identity_checker.check(snapshot.slot, node).wrong_machine_message
+    ):
         return retry_at, ""
     is_usable = snapshot.gate_blocker(node) is None
     if not is_usable or not _is_ready_condition_current(deps, node, fresh_claim, snapshot.now):
@@ -237,7 +246,11 @@ def _open_gate(
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(
-        node, snapshot.slot, group, fresh_claim, scheduled=deps.schedules.requires_machine(snapshot.slot)
+        node,
+        snapshot.slot,
+        group,
+        fresh_claim,
+        scheduled=deps.operator.schedules.requires_machine(snapshot.schedules, snapshot.now),
     )
     node, patch_error = _patch_node(deps, snapshot.slot, node, patch, can_retry=can_retry)
     if patch_error or unusable_reason(node, group.spec.node_readiness_taints) is not None:

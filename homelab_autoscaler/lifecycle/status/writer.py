@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.claim.status import publish_condition_warnings
 from homelab_autoscaler.energy.record import record_energy
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
@@ -35,16 +36,20 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.status.metering import Metering
-    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
 
 
 class SlotStatusWriter:
     """Writes the status of slots, except `lastClaim`."""
 
-    def __init__(self, client: Client, settings: Settings, metering: Metering) -> None:
-        self._metering = metering
+    def __init__(
+        self, client: Client, recorder: EventRecorder, clock: Clock, settings: Settings, metering: Metering
+    ) -> None:
+        self.metering = metering
         self._client = client
+        self._recorder = recorder
+        self._clock = clock
         self._settings = settings
 
     def write_reconciled(
@@ -82,6 +87,18 @@ class SlotStatusWriter:
         conditions = _merged_conditions(snapshot, ())
         return self._write(snapshot, self._state_fields(snapshot, conditions), conditions)
 
+    def set_conditions(self, slot: Node, *changes: Condition, drop: Sequence[str] = ()) -> None:
+        """Merge single conditions into the status, and remove those whose type is in `drop`.
+
+        Raises:
+            ConflictError: The slot has changed since it was read.
+        """
+        publish_condition_warnings(self._recorder, slot, changes)
+        conditions = merge_conditions(without_conditions(slot.status.conditions, *drop), changes, self._clock.now())
+        if conditions != slot.status.conditions:
+            status = {"conditions": [entry.to_json() for entry in conditions]}
+            self._client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
+
     def _state_fields(self, snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> JsonObject:
         """Return the status fields that record a new phase, claim, health or display status, or drop old history."""
         inputs = snapshot.decision_input()
@@ -103,7 +120,7 @@ class SlotStatusWriter:
         status = dict(fields)
         if "phase" in fields or "powerState" in fields:
             # The energy record is only updated together with one of these fields.
-            status |= record_energy(slot, self._metering.sample(snapshot))
+            status |= record_energy(slot, self.metering.sample(snapshot))
         if conditions != slot.status.conditions:
             status["conditions"] = [entry.to_json() for entry in conditions]
         if not status:

@@ -28,8 +28,9 @@ from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff, exh
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
 from homelab_autoscaler.claim.sources import SCHEDULE
+from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT, effective_schedule
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.status.ready_condition import is_in_intended_state
 from homelab_autoscaler.reclaim.auto_return import (
     return_delayed_condition,
@@ -49,24 +50,37 @@ from homelab_autoscaler.schedule.backend.base import (
     RemovalRequest,
 )
 from homelab_autoscaler.schedule.slot_schedule import (
+    SlotSchedules,
+    has_lost_schedule,
     ignores_schedule,
     is_started,
     released_at,
     schedule_request,
     was_created_for,
 )
+from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.stagger import StartupStagger
+from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
+_REMOVALS: Final = frozenset(
+    {
+        ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
+        ScheduleAction.REMOVE_FOR_KILL_SWITCH,
+        ScheduleAction.REMOVE_FOR_DELETION,
+    }
+)
 _OBSTACLE_REASONS: Final = {
     ObstacleKind.DELETING: MachineReason.INVALID_SLOT,
     ObstacleKind.SHARED_NODE: MachineReason.INVALID_SLOT,
@@ -93,8 +107,7 @@ class SlotBackend:
         validate_slot: Callable[[SlotSnapshot], Condition | None],
     ) -> None:
         self._deps = deps
-        self._schedules = deps.cache.lister(ScheduledMachine)
-        self._factory = ClaimFactory(deps.client, deps.clock, deps.settings, deps.groups.get)
+        self._factory = ClaimFactory(deps.client, deps.clock, deps.settings, deps.cached.groups.get)
         self._stagger = StartupStagger(deps.settings.start_spread)
         self._validate_slot = validate_slot
 
@@ -103,36 +116,7 @@ class SlotBackend:
         snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
             return ObservedMachine(conditions=(_slot_not_found(scheduled_machine),))
-        conflict = self._slot_conflict(scheduled_machine)
-        owning_claim = snapshot.owning_claim
-        if owning_claim is not None and owning_claim.active and ignores_schedule(owning_claim):
-            owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
-        if conflict is not None or owning_claim is None:
-            text = "a dry run creates no claims" if snapshot.dry_run else "the machine has no active claim"
-            return ObservedMachine(
-                in_intended_state=snapshot.dry_run,
-                reclaimed=snapshot.is_reclaimed,
-                returning=snapshot.is_returning,
-                released_at=None if conflict else released_at(scheduled_machine, snapshot, now),
-                conditions=(conflict or _machine_ready(False, MachineReason.NO_MACHINE, text),),
-            )
-        requested = owning_claim.wants_machine
-        is_ready = requested and owning_claim.phase is ClaimPhase.READY
-        # During a freeze, the node is not cordoned and the claim is not released.
-        is_closing = scheduled_machine.status.shutdown_started_at is not None and snapshot.freeze is None
-        return ObservedMachine(
-            exists=True,
-            is_started=is_started(owning_claim),
-            terminating=not requested,
-            may_run_pods=is_ready and not (is_closing and self._deps.evictor.is_empty(snapshot.node_name)),
-            in_intended_state=requested and is_in_intended_state(snapshot),
-            reclaimed=snapshot.is_reclaimed,
-            returning=snapshot.is_returning,
-            requested_at=owning_claim.spec.requested_at if was_created_for(owning_claim, scheduled_machine) else None,
-            released_at=released_at(scheduled_machine, snapshot, now),
-            refs=_status_refs(snapshot, owning_claim) if requested else MachineRefs(),
-            conditions=(_claim_condition(snapshot, owning_claim),),
-        )
+        return _observe(scheduled_machine, snapshot, self._deps.operator, now)
 
     def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Create a claim for the slot. An unavailable slot is not an error, because that is usually temporary."""
@@ -189,7 +173,12 @@ class SlotBackend:
             return BackendResult()
         reclaim = snapshot.reclaim
         status, return_at = plan_return(scheduled_machine, snapshot, window_requests_machine=window_requests_machine)
-        if reclaim is None or status is None or return_at is None or self._slot_conflict(scheduled_machine):
+        if (
+            reclaim is None
+            or status is None
+            or return_at is None
+            or _slot_conflict(scheduled_machine, snapshot.schedules)
+        ):
             return BackendResult(reclaim=status)
         if now < return_at:
             return BackendResult(
@@ -213,45 +202,28 @@ class SlotBackend:
         If the slot follows another schedule, do nothing, even for the kill switch.
         """
         del observed, now
-        if self._slot_conflict(scheduled_machine) is not None:
-            return BackendResult()
         snapshot = self._read_slot(scheduled_machine)
-        if snapshot is None:
+        if snapshot is None or _slot_conflict(scheduled_machine, snapshot.schedules):
             return BackendResult()
         # A deletion cannot be taken back, so there is no reason to keep the ScheduledMachine until the freeze ends.
         if removal.cause is not RemovalCause.DELETION and any(map(snapshot.must_postpone_release, snapshot.claims)):
             return BackendResult(done=False, requeue_at=snapshot.freeze.until if snapshot.freeze else None)
-        reason = Reason.KILL_SWITCH if removal.cause is RemovalCause.KILL_SWITCH else Reason.SCHEDULE_ENDED
         for claim in snapshot.claims:
             if _should_delete(claim, scheduled_machine, removal.cause):
-                self._factory.release(claim, reason, drain_timeout=removal.drain_timeout)
+                self._factory.release(claim, _release_reason(removal.cause), drain_timeout=removal.drain_timeout)
         return BackendResult()
 
     def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Remove the scale-down protection that the schedule added to the node."""
         del observed, now
-        if self._slot_conflict(scheduled_machine) is None:
+        snapshot = self._read_slot(scheduled_machine)
+        if snapshot is not None and not _slot_conflict(scheduled_machine, snapshot.schedules):
             self._sync_scale_down_annotation(scheduled_machine)
         return BackendResult()
 
     def _read_slot(self, scheduled_machine: ScheduledMachine) -> SlotSnapshot | None:
         assert scheduled_machine.spec.slot_ref is not None
         return self._deps.snapshots.read(scheduled_machine.namespace, scheduled_machine.spec.slot_ref.name)
-
-    def _slot_conflict(self, scheduled_machine: ScheduledMachine) -> Condition | None:
-        """Return a SlotTaken condition if the slot follows another ScheduledMachine, otherwise None."""
-        assert scheduled_machine.spec.slot_ref is not None
-        slot_name = scheduled_machine.spec.slot_ref.name
-        schedules = self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{scheduled_machine.namespace}/{slot_name}")
-        effective = effective_schedule(schedules)
-        # A slot never follows a schedule that is being deleted, but that schedule must still delete its own claims.
-        if scheduled_machine.deleting or effective is None or effective.uid == scheduled_machine.uid:
-            return None
-        text = (
-            f'spec.slotRef.name: slot "{slot_name}" already has the older ScheduledMachine "{effective.name}". Delete '
-            "one of the two"
-        )
-        return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
 
     def _sync_scale_down_annotation(self, scheduled_machine: ScheduledMachine) -> None:
         """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again."""
@@ -260,41 +232,122 @@ class SlotBackend:
             return
         if snapshot.owning_claim is None or snapshot.owning_claim.phase is not ClaimPhase.READY:
             return
-        scheduled = self._deps.schedules.requires_machine(snapshot.slot)
+        scheduled = self._deps.operator.schedules.requires_machine(snapshot.schedules, snapshot.now)
         protect = should_disable_scale_down(snapshot.owning_claim, snapshot.group, scheduled=scheduled)
         with suppress(ConflictError, NotFoundError):
             self._deps.node_writer.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 
     def _check_claimable(self, scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> BackendResult | None:
         """Return a result that explains why the slot cannot be claimed now, or None if it can."""
-        conflict = self._slot_conflict(scheduled_machine)
+        conflict = _slot_conflict(scheduled_machine, snapshot.schedules)
         if conflict is not None:
             return BackendResult(done=False, conditions=(conflict,))
         invalid = self._validate_slot(snapshot)
         if invalid is not None:
             return _waiting(MachineReason.INVALID_SLOT, f"slot {snapshot.slot.name} is invalid: {invalid.message}")
-        return find_claim_blocker(self._deps, snapshot)
+        return _find_claim_blocker(IntentInput(snapshot, self._deps.settings, self._deps.operator))
 
 
-def find_claim_blocker(deps: Dependencies, snapshot: SlotSnapshot) -> BackendResult | None:
+def schedule_intent(states: ScheduleStateCache, inputs: IntentInput) -> Intent:
+    """Return what the decision table and `SlotBackend` do with the slot's claims."""
+    snapshot, claim, now = inputs.snapshot, inputs.snapshot.owning_claim, inputs.snapshot.now
+    schedules = SlotSchedules(states)
+    request = schedules.due_request(snapshot)
+    for schedule in snapshot.schedules:
+        if _slot_conflict(schedule, snapshot.schedules):
+            continue
+        observed = _observe(schedule, snapshot, inputs.operator, now)
+        decided = build_schedule_snapshot(schedule, states.get(schedule, now), observed, now)
+        if decided.rule.action is ScheduleAction.CREATE and request is not None:
+            blocker = _find_claim_blocker(inputs)
+            return Intent(successor=request, recheck_at=blocker.requeue_at) if blocker else Intent(request=request)
+        removal = decided.removal
+        if decided.rule.action in _REMOVALS and claim is not None and _should_delete(claim, schedule, removal.cause):
+            grace = f"the schedule's grace period lasts until {format_time(removal.drain_start)}"
+            cause, delay = schedules.objection_to(snapshot, claim), grace if decided.in_grace_period else ""
+            release = Release(_release_reason(removal.cause), cause, delay)
+            return Intent(successor=request, release=release, recheck_at=removal.drain_start)
+    return Intent(successor=request)
+
+
+def orphaned_claim_intent(inputs: IntentInput) -> Intent:
+    """Release a claim whose ScheduledMachine is gone, for example because it was abandoned or had no finalizer yet."""
+    claim, freeze = inputs.snapshot.owning_claim, inputs.snapshot.freeze
+    if claim is None or not has_lost_schedule(claim, inputs.snapshot.schedules):
+        return Intent()
+    # A restore from a backup, for which the pool is frozen, may create the claim before its schedule.
+    release = Release(Reason.SCHEDULE_ENDED, "its schedule no longer exists", freeze.message if freeze else "")
+    return Intent(release=release, recheck_at=freeze.until if freeze else None)
+
+
+def _observe(
+    scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: OperatorState, now: datetime
+) -> ObservedMachine:
+    conflict = _slot_conflict(scheduled_machine, snapshot.schedules)
+    owning_claim = snapshot.owning_claim
+    if owning_claim is not None and owning_claim.active and ignores_schedule(owning_claim):
+        owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
+    if conflict is not None or owning_claim is None:
+        text = "a dry run creates no claims" if snapshot.dry_run else "the machine has no active claim"
+        return ObservedMachine(
+            in_intended_state=snapshot.dry_run,
+            reclaimed=snapshot.is_reclaimed,
+            returning=snapshot.is_returning,
+            released_at=None if conflict else released_at(scheduled_machine, snapshot, now),
+            conditions=(conflict or _machine_ready(False, MachineReason.NO_MACHINE, text),),
+        )
+    requested = owning_claim.wants_machine
+    is_ready = requested and owning_claim.phase is ClaimPhase.READY
+    # During a freeze, the node is not cordoned and the claim is not released.
+    is_closing = scheduled_machine.status.shutdown_started_at is not None and snapshot.freeze is None
+    return ObservedMachine(
+        exists=True,
+        is_started=is_started(owning_claim),
+        terminating=not requested,
+        may_run_pods=is_ready and not (is_closing and operator.is_node_empty(snapshot.node_name)),
+        in_intended_state=requested and is_in_intended_state(snapshot),
+        reclaimed=snapshot.is_reclaimed,
+        returning=snapshot.is_returning,
+        requested_at=owning_claim.spec.requested_at if was_created_for(owning_claim, scheduled_machine) else None,
+        released_at=released_at(scheduled_machine, snapshot, now),
+        refs=_status_refs(snapshot, owning_claim) if requested else MachineRefs(),
+        conditions=(_claim_condition(snapshot, owning_claim),),
+    )
+
+
+def _slot_conflict(scheduled_machine: ScheduledMachine, schedules: Iterable[ScheduledMachine]) -> Condition | None:
+    """Return a SlotTaken condition if the slot follows another ScheduledMachine, otherwise None."""
+    assert scheduled_machine.spec.slot_ref is not None
+    slot_name = scheduled_machine.spec.slot_ref.name
+    effective = effective_schedule(schedules)
+    # A slot never follows a schedule that is being deleted, but that schedule must still delete its own claims.
+    if scheduled_machine.deleting or effective is None or effective.uid == scheduled_machine.uid:
+        return None
+    text = (
+        f'spec.slotRef.name: slot "{slot_name}" already has the older ScheduledMachine "{effective.name}". Delete '
+        "one of the two"
+    )
+    return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
+
+
+def _find_claim_blocker(inputs: IntentInput) -> BackendResult | None:
     """Return a result that explains why a schedule cannot claim this valid slot now, or None if it can."""
-    same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
-    other_slots = [slot.name for slot in same_node if slot.uid != snapshot.slot.uid]
+    snapshot = inputs.snapshot
     state = AvailabilityInput(
         slot=snapshot.slot,
         claims=snapshot.claims,
         jobs=snapshot.jobs,
         node=snapshot.node,
         reclaimed=snapshot.is_reclaimed and not snapshot.is_returning,
-        conflicting_slots=other_slots,
+        conflicting_slots=[slot.name for slot in inputs.operator.other_slots_for_node(snapshot.slot)],
         group=snapshot.group,
     )
     powered_on = snapshot.power is PowerState.ON
-    for obstacle in find_obstacles(state, snapshot.now, deps.settings):
+    for obstacle in find_obstacles(state, snapshot.now, inputs.settings):
         if powered_on and obstacle.kind in _IGNORED_WHILE_ON:
             continue
         last = snapshot.slot.status.last_claim
-        requeue_at = exhausted_until(last, deps.settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
+        requeue_at = exhausted_until(last, inputs.settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
         reason = _OBSTACLE_REASONS.get(obstacle.kind, MachineReason.SLOT_BUSY)
         return _waiting(reason, f"slot {snapshot.slot.name} is not available: {obstacle.message}", requeue_at)
     return _failure_backoff(snapshot.slot, snapshot.now)
@@ -313,6 +366,10 @@ def plan_return(
     status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.node_name, snapshot.now)
     status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
     return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=window_requests_machine)
+
+
+def _release_reason(cause: RemovalCause) -> Reason:
+    return Reason.KILL_SWITCH if cause is RemovalCause.KILL_SWITCH else Reason.SCHEDULE_ENDED
 
 
 def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause: RemovalCause) -> bool:

@@ -12,7 +12,7 @@ from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
 from homelab_autoscaler.lifecycle.guards import startup as startup_guards
 from homelab_autoscaler.lifecycle.guards import table
 from homelab_autoscaler.lifecycle.guards.base import Alternative
-from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.maintenance import plan
 
@@ -53,7 +53,7 @@ def ignore_owner_when_claim_ends(monkeypatch):
 
 def never_hand_over_to_schedule(monkeypatch):
     monkeypatch.setattr(SlotSnapshot, "must_postpone_release", lambda *_: False)
-    monkeypatch.setattr(RunningOperatorState, "successor_request", lambda *_: None)
+    monkeypatch.setattr(IntentInput, "intents", lambda *_, **__: iter(()))
 
 
 def skip_adoption_in_freeze(monkeypatch):

@@ -171,7 +171,7 @@ def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain,
 def test_expiry_announces_no_shutdown_inside_a_window_of_the_schedule(cluster, explain):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "11:00"}]})
-    assert "The machine stays on, because its schedule requests it then" in explain("m")
+    assert "The machine stays on, because a schedule requests it then" in explain("m")
     cluster.apply_schedule(mode="OnDemand")
     assert "The claim expires, and the machine is drained" in explain("m")
 

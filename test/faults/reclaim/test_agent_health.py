@@ -52,7 +52,7 @@ def doctor_failures(cluster):
 
 
 def nodes_in_metric(cluster):
-    fleet = FleetSnapshot(nodes_without_agent=tuple(cluster.operator.dependencies.nodes_without_agent))
+    fleet = FleetSnapshot(nodes_without_agent=tuple(cluster.operator.nodes_without_agent))
     families = {family.name: family for family in FleetCollector(lambda: fleet).collect()}
     return [sample.labels["node"] for sample in families["homelab_autoscaler_node_agent_not_ready"].samples]
 

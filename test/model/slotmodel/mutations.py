@@ -644,7 +644,7 @@ MUTATIONS = {
         _end_foreign_claims, NEW_SCHEDULE, intents=1, faults=0, expected_violation="without a reason"
     ),
     "only one schedule controls a slot": Mutation(
-        override(SlotBackend, "_slot_conflict", lambda *_: None),
+        override(slot_backend, "_slot_conflict", lambda *_: None),
         TWO_SCHEDULES,
         intents=0,
         faults=0,

@@ -6,6 +6,7 @@ from homelab_autoscaler.controllers.claim import active
 from homelab_autoscaler.controllers.demand import idle
 from homelab_autoscaler.controllers.slot import maintenance, next_claim
 from homelab_autoscaler.demand import idle as idle_plan
+from homelab_autoscaler.lifecycle import intent
 from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
 from homelab_autoscaler.lifecycle.guards import startup as startup_guards
 from homelab_autoscaler.lifecycle.guards.table import WhenShed
@@ -20,6 +21,12 @@ OWNER_WITH_UPS = "an owner's machine in use with a UPS"
 WOKEN = "a woken machine with a pod"
 IDLE = "a woken machine that is idle"
 OVERDUE = "an overdue machine with a UPS"
+
+
+def ignore_cordon_at_expiry(patch):
+    for module in (active, intent):
+        patch.setattr(module, "cordon_extension_end", lambda *_: None)
+
 
 OPT_IN_MUTATIONS = {
     "no machine is started on battery": Mutation(
@@ -79,7 +86,7 @@ OPT_IN_MUTATIONS = {
         expected_violation="never ends",
     ),
     "a cordon extends a maintenance wake": Mutation(
-        override(active, "_is_extended", lambda *_: False),
+        ignore_cordon_at_expiry,
         OVERDUE,
         intents=1,
         faults=0,

@@ -17,6 +17,7 @@ from homelab_api.meta import KubeObject
 from homelab_autoscaler.claim import create
 from homelab_autoscaler.claim import names as claim_names
 from homelab_autoscaler.controllers import setup
+from homelab_autoscaler.controllers.demand.workloads import Workloads
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.slot.dry_run import _Prediction
 from homelab_autoscaler.demand.cluster import POOL_KINDS, ClusterView
@@ -264,9 +265,9 @@ class SystemUnderTest:
         manager = _Manager(self.context)
         deps = setup.setup_controllers(
             manager, SETTINGS, ControllerOptions(namespace=NAMESPACE, ups_reader=_UpsReader())
-        )
-        deps.checked_ups.add((NAMESPACE, "pool"))  # The model's UPS answers at once, also after a restart.
-        deps.workloads.view = lambda: _cluster_view(manager, self.context)
+        ).deps
+        deps.operator.checked_ups.add((NAMESPACE, "pool"))  # The model's UPS answers at once, also after a restart.
+        patch.setattr(Workloads, "view", lambda _: _cluster_view(manager, self.context))
         self._pool_reconcilers = {name: manager.reconcilers[name] for name in ("ups", "idle", "maintenance")}
         self._slot = manager.reconcilers["slot"]
         self._claim = manager.reconcilers["claim"]
@@ -281,7 +282,7 @@ class SystemUnderTest:
             deps.heartbeats._renewals,
             deps.unlaunched._claim_uids,
         )
-        deps.started_at = NOW - timedelta(seconds=TICK * OLDEST)
+        deps.operator.started_at = NOW - timedelta(seconds=TICK * OLDEST)
         operations = manager.reconcilers["operation"]
         self._monitor = operations._monitor
         operations.track = self._ensure_monitor

@@ -267,7 +267,7 @@ class VirtualOperator:
         self._timers: dict[tuple[str, Request], float] = {}
         self._failures: dict[tuple[str, Request], int] = {}
         self._immediate_requeues: dict[tuple[str, Request], int] = {}
-        self.dependencies = setup_controllers(self, settings, options)  # type: ignore[arg-type]
+        self.dependencies, self.nodes_without_agent = setup_controllers(self, settings, options)  # type: ignore[arg-type]
 
     def add_controller(self, spec: ControllerSpec, reconciler: Any) -> SimpleNamespace:
         """Implement `Manager.add_controller`: run the reconciler from this loop instead of from worker threads."""

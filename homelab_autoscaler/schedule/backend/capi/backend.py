@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RETURN_NOW
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch
+from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.auto_return import (
     capi_return_time,
@@ -117,7 +118,7 @@ class CapiBackend:
         capi_machine, location = objects.machine, objects.location
         has_node = capi_machine is not None and not capi_machine.deleting and bool(objects.node_name)
         is_closing = has_node and scheduled_machine.status.shutdown_started_at is not None
-        is_empty = is_closing and objects.node is not None and location.cluster.evictor.is_empty(objects.node.name)
+        is_empty = is_closing and objects.node is not None and is_node_empty(location.cluster.client, objects.node.name)
         return ObservedCapiMachine(
             exists=bool(objects.owned),
             is_started=capi_machine is not None and not capi_machine.deleting,

@@ -1,0 +1,80 @@
+"""What wake on demand wants for one slot. It plans for all slots at once, so this selects the slot's part of a plan."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.claim.sources import is_in_target
+from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.idle import is_candidate, plan_releases, pod_successor, stays_on_for_pods
+from homelab_autoscaler.demand.plan import min_size_request
+from homelab_autoscaler.demand.usage import Usage
+from homelab_autoscaler.lifecycle.intent import Intent
+from homelab_autoscaler.runtime import IncompleteListError
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.claim.create import ClaimRequest
+    from homelab_autoscaler.controllers.demand.workloads import Workloads
+    from homelab_autoscaler.demand.trigger import Trigger
+    from homelab_autoscaler.lifecycle.intent import IntentInput
+
+_UNKNOWN_PODS: Final = "the pods on its node"
+
+
+class DemandIntent:
+    """The intent function of wake on demand in the running operator.
+
+    Attributes:
+        workloads: The cached pods and volumes.
+        planned: The claims that the wake controller has left out because of a dry run, by the `key_of` their slots.
+    """
+
+    def __init__(self, workloads: Workloads, trigger: Trigger) -> None:
+        self.workloads = workloads
+        self.planned: dict[str, ClaimRequest] = {}
+        self._trigger = trigger
+
+    def __call__(self, inputs: IntentInput) -> Intent:
+        """Release an idle machine, keep one that a pod or `minSize` needs, or wake one for a pending pod."""
+        snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+        if claim is not None and is_candidate(claim, snapshot.group):
+            return self._idle_release(inputs, claim.uid)
+        successor = _keep_min_size(inputs)
+        if successor is None and stays_on_for_pods(snapshot, inputs.settings):
+            successor = pod_successor(snapshot, self._find_requester(inputs))
+        return Intent(request=self.planned.get(key_of(snapshot.slot)), successor=successor)
+
+    def _idle_release(self, inputs: IntentInput, claim_uid: str) -> Intent:
+        view, now = self.workloads.view(), inputs.snapshot.now
+        usage = Usage(view, self._trigger, now) if view else None
+        plan = plan_releases(usage, inputs.operator.protection, inputs.settings) if usage else ()
+        release = next((candidate.release(now) for candidate in plan if candidate.claim.uid == claim_uid), None)
+        # Pods do not trigger a reconcile of the slot.
+        return Intent(release=release, recheck_at=now + timedelta(seconds=inputs.settings.retry_interval))
+
+    def _find_requester(self, inputs: IntentInput) -> str:
+        """Return the oldest pod that needs the machine, or "". If the pods cannot be judged, every pod needs it."""
+        snapshot, uncached, view = inputs.snapshot, inputs.operator.uncached, self.workloads.view()
+        if view is None:
+            # Just after a restart, only the uncached checks object. The drain waits for the cache, and is not aborted.
+            is_syncing = not uncached and self.workloads.find_failure() is None
+            return "" if is_syncing or inputs.operator.is_node_empty(snapshot.node_name) else _UNKNOWN_PODS
+        try:
+            view = self.workloads.with_current_pods(view, snapshot.node_name) if uncached else view
+        except IncompleteListError:
+            return _UNKNOWN_PODS
+        usage = Usage(view, self._trigger, snapshot.now)
+        blocking_pods = usage.find_blocking_pods(snapshot.slot, usage.pods_to_evict(snapshot.slot))
+        return blocking_pods[0].pod.requester if blocking_pods else ""
+
+
+def _keep_min_size(inputs: IntentInput) -> ClaimRequest | None:
+    """Request a running machine whose claim ends, if the pool would otherwise fall below its `minSize`."""
+    snapshot, group, claim = inputs.snapshot, inputs.snapshot.group, inputs.snapshot.owning_claim
+    if group is None or group.uses_cluster_autoscaler or group.deleting or snapshot.power_cut is not None:
+        return None
+    if claim is None or not claim.active or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
+        return None
+    in_target = {other.slot_name for other in inputs.operator.pool_claims(snapshot.slot) if is_in_target(other)}
+    return min_size_request(group) if len(in_target - {snapshot.slot.name}) < group.spec.min_size else None

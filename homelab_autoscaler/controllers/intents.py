@@ -1,0 +1,34 @@
+"""The table of the functions that say what each claim source wants for a slot. See `lifecycle/intent.py`.
+
+Users and Cluster Autoscaler have no row, because they create and delete their claims through an API.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.demand.idle import stored_demand_intent
+from homelab_autoscaler.lifecycle.intent import IntentRow
+from homelab_autoscaler.maintenance.plan import maintenance_intent
+from homelab_autoscaler.schedule.backend.slot import orphaned_claim_intent, schedule_intent
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_autoscaler.lifecycle.intent import Intent, IntentInput
+    from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+
+
+def intent_table(
+    schedule_states: ScheduleStateCache,
+    demand_intent: Callable[[IntentInput], Intent] = stored_demand_intent,
+    is_autoscaler_connected: Callable[[], bool] = lambda: False,
+) -> tuple[IntentRow, ...]:
+    """Return the rows in order of precedence. The defaults are for `explain`, which runs outside the operator."""
+    return (
+        IntentRow(partial(schedule_intent, schedule_states), has_controller=True),
+        IntentRow(orphaned_claim_intent),
+        IntentRow(demand_intent, has_controller=True),
+        IntentRow(partial(maintenance_intent, is_autoscaler_connected), has_controller=True),
+    )

@@ -1,0 +1,113 @@
+"""A claim source that consists of one intent function, as in docs/contributing/extending.md. Runs on virtual time."""
+
+from dataclasses import replace
+from datetime import datetime, timedelta
+
+import pytest
+from virtual.cluster import VirtualCluster
+from virtual.queries import is_off_and_idle, job_commands
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, Reason
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
+from homelab_autoscaler.controllers import intents, setup
+from homelab_autoscaler.lifecycle.intent import Intent, IntentRow, Release
+from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.views.explain import expiry
+
+pytestmark = pytest.mark.faults
+
+BACKUP = AUTOSCALER  # A source of its own would need a change of the CRD.
+BACKUP_UNTIL = "example.org/backup-until"
+
+
+def backup_intent(inputs):
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    text = snapshot.slot.metadata.annotations.get(BACKUP_UNTIL)
+    if text and snapshot.now < (until := datetime.fromisoformat(text)):
+        return Intent(request=ClaimRequest(BACKUP), recheck_at=until)
+    if claim is not None and source_of(claim) is BACKUP:
+        return Intent(release=Release(Reason.IDLE, "the backup has ended"))
+    return Intent()
+
+
+@pytest.fixture
+def cluster(monkeypatch):
+    for module in (setup, expiry):
+        monkeypatch.setattr(
+            module, "intent_table", lambda *args: (*intents.intent_table(*args), IntentRow(backup_intent))
+        )
+    with VirtualCluster() as running:
+        running.start()
+        running.add_machine(boot_seconds=2, stop_seconds=1)
+        yield running
+
+
+def request_backup(cluster, seconds):
+    cluster.annotate(cluster.slot(), {BACKUP_UNTIL: format_time(cluster.time.now() + timedelta(seconds=seconds))})
+
+
+def ready_calls(cluster):
+    return [claim.spec.request.call for claim in cluster.claims() if claim.phase == "ready" and claim.wants_machine]
+
+
+def restart(cluster, *, dry_run):
+    cluster.kill_operator()
+    cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
+    cluster.start()
+    cluster.run(2)
+
+
+def test_machine_is_on_until_the_time_that_the_source_names(cluster):
+    request_backup(cluster, 60)
+    cluster.run(58)
+    assert ready_calls(cluster) == [BACKUP.call]
+    cluster.run(3)
+    assert ready_calls(cluster) == []
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    assert job_commands(cluster) == ["on", "off"]
+
+
+def test_dry_run_predicts_the_claim_and_its_release(cluster):
+    restart(cluster, dry_run=True)
+    request_backup(cluster, 60)
+    cluster.run(2)
+    assert "for Cluster Autoscaler, then power on machine m" in cluster.condition(cluster.slot(), "Waiting").message
+    assert cluster.claims() == []
+    restart(cluster, dry_run=False)
+    cluster.until("ready", lambda: ready_calls(cluster))
+    restart(cluster, dry_run=True)
+    cluster.run(60)
+    assert "(the backup has ended), then drain" in cluster.condition(cluster.slot(), "Waiting").message
+    assert ready_calls(cluster) == [BACKUP.call]
+
+
+def test_expiring_claim_hands_its_machine_over_as_explain_predicts(cluster):
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=40))
+    request_backup(cluster, 600)
+    cluster.run(1)
+    snapshot = cluster.operator.dependencies.snapshots.read("lab", "m")
+    prediction = expiry.describe_expiry(snapshot, snapshot.owning_claim, claim.spec.expires_at, Settings())
+    assert "stays on, because Cluster Autoscaler requests it then" in prediction
+    cluster.until("handed over", lambda: ready_calls(cluster) == [BACKUP.call])
+    assert job_commands(cluster) == ["on"]
+
+
+def test_closed_schedule_prevents_the_claim(cluster):
+    cluster.apply_schedule(schedule={"windows": [{"from": "22:00", "to": "23:00"}]})
+    request_backup(cluster, 600)
+    cluster.run(30)
+    assert (cluster.claims(), cluster.slot().status.last_claim) == ([], None)
+
+
+def test_freeze_postpones_the_release(cluster):
+    request_backup(cluster, 40)
+    cluster.until("ready", lambda: ready_calls(cluster))
+    end = format_time(cluster.time.now() + timedelta(seconds=90))
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: end})
+    cluster.run(88)
+    assert ready_calls(cluster) == [BACKUP.call]
+    cluster.run(4)
+    assert ready_calls(cluster) == []
