@@ -2,7 +2,7 @@
 
 When a claim finishes, a summary of it is stored in the slot's `status.lastClaim`. The next claim takes its attempt
 number from that summary. A failed startup extends the failure streak, and a claim that becomes ready ends it. The
-summary's `streak_at` is the time of the latest failure, or None if there is no streak.
+summary's `last_failure_at` is the time of the latest failure, or None if there is no streak.
 
 After `max_attempts` failures the slot is *exhausted*. It is not offered again until a user claims it manually or the
 `exhausted_after` cooldown has passed. See docs/design/claims.md.
@@ -34,20 +34,20 @@ def creation_backoff(failures: int) -> timedelta:
 
 def is_exhausted(last_claim: LastClaim | None, now: datetime, settings: Settings) -> bool:
     """Return whether the slot has failed too many startups in a row and accepts only manual claims."""
-    if last_claim is None or last_claim.streak_at is None or last_claim.attempt < settings.max_attempts:
+    if last_claim is None or last_claim.last_failure_at is None or last_claim.attempt < settings.max_attempts:
         return False
     cooldown = settings.exhausted_after
     if cooldown <= 0:  # There is no cooldown, so the slot stays exhausted until a manual claim.
         return True
     # Ignore a failure time in the future. It came from a wrong clock, and the cooldown could last for years.
-    return last_claim.streak_at <= now < last_claim.streak_at + timedelta(seconds=cooldown)
+    return last_claim.last_failure_at <= now < last_claim.last_failure_at + timedelta(seconds=cooldown)
 
 
 def exhausted_until(last_claim: LastClaim | None, settings: Settings) -> datetime | None:
     """Return when the cooldown ends. Return None if there is no streak, or if the slot stays exhausted indefinitely."""
-    if last_claim is None or last_claim.streak_at is None or settings.exhausted_after <= 0:
+    if last_claim is None or last_claim.last_failure_at is None or settings.exhausted_after <= 0:
         return None
-    return last_claim.streak_at + timedelta(seconds=settings.exhausted_after)
+    return last_claim.last_failure_at + timedelta(seconds=settings.exhausted_after)
 
 
 def next_attempt(
@@ -58,7 +58,7 @@ def next_attempt(
     An exhausted slot restarts at 1 for a manual claim, and for any claim after the cooldown. A successor, such as the
     renewal of a manual claim, does not count as a manual claim here.
     """
-    if last_claim is None or last_claim.streak_at is None:
+    if last_claim is None or last_claim.last_failure_at is None:
         return 1
     out_of_attempts = last_claim.attempt >= settings.max_attempts
     resets_attempts = SOURCES[call].resets_attempts and not is_successor
@@ -115,13 +115,13 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
     startup_failed = claim.phase is ClaimPhase.FAILED and status.reason in STARTUP_FAILURE_REASONS
     is_exempt = is_caused_by_return or source_of(claim).is_background
     if status.ready_at is not None:
-        attempt, streak_at = status.attempt, None
+        attempt, last_failure_at = status.attempt, None
     elif startup_failed and _was_startup_attempted(claim) and not is_exempt:
-        attempt, streak_at = status.attempt, status.finished_at
+        attempt, last_failure_at = status.attempt, status.finished_at
     elif previous is not None:
-        attempt, streak_at = previous.attempt, previous.streak_at
+        attempt, last_failure_at = previous.attempt, previous.last_failure_at
     else:
-        attempt, streak_at = 0, None
+        attempt, last_failure_at = 0, None
     return LastClaim(
         name=claim.name,
         uid=claim.uid,
@@ -137,6 +137,6 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
         shutdown_attempts=status.shutdown_attempts,
         last_shutdown_attempt_at=status.last_shutdown_attempt_at,
         reached_ready=status.ready_at is not None,
-        streak_at=streak_at,
+        last_failure_at=last_failure_at,
         energy=status.energy,
     )

@@ -41,8 +41,8 @@ class ClaimSource:
             False, `power test` does not test a machine that has such a claim.
         restored_after_power_cut: The operator recreates its claim after UPS shedding. Other sources ask again.
         yields_to_users: Its machine is handed over to a user's claim, instead of being rejected as a second claim.
-        is_background: Its claims run a machine that no workload has requested. Every source may take the machine
-            over. Cluster Autoscaler sees a free slot, and a failed boot does not count towards the slot's attempts.
+        is_background: Its claims run a machine that no workload has requested. Any source may get the running
+            machine. Cluster Autoscaler sees a free slot, and a failed boot does not count towards the slot's attempts.
         extended_by_cordon: Its claims outlast their expiry while another controller has cordoned the node.
     """
 

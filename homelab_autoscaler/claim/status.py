@@ -278,7 +278,7 @@ class ClaimStatusWriter:
 
     def inherit_pending_shutdown(self, claim: NodeClaim) -> NodeClaim:
         """Record that the claim has received the pending shutdown of an earlier claim."""
-        return self._write(claim, {"inheritedDebt": True})
+        return self._write(claim, {"inheritedPendingShutdown": True})
 
     def _write(
         self, claim: NodeClaim, fields: JsonObject, changes: Iterable[Condition] = (), *, spec_writes: int = 0

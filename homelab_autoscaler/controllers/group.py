@@ -100,9 +100,9 @@ class GroupReconciler:
             "target": target,
             "health": _pool_health(slots, claims).value,
         }
-        # `managerAway` lists the periods in which no operator managed the pool.
+        # `managerOutages` lists the periods in which no operator managed the pool.
         if outages := self._deps.slot_status.metering.operator_outages(group):
-            status["managerAway"] = [gap.to_json() for gap in outages]
+            status["managerOutages"] = [gap.to_json() for gap in outages]
         previous_target = group.status.target
         if previous_target is not None and previous_target != target:
             status["lastScaleAt"] = format_time(self._deps.clock.now())

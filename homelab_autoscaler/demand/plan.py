@@ -339,7 +339,7 @@ class WakePlanner:
         if not entry.rank.must_boot:
             return Decimal(0)
         last, period = entry.slot.status.last_claim, timedelta(seconds=self._settings.wake_backoff)
-        has_failed = last is not None and last.streak_at is not None and self._now < last.streak_at + period
+        has_failed = last is not None and last.last_failure_at is not None and self._now < last.last_failure_at + period
         return entry.rank.hourly_rate + (_FAILED_BOOT_COST if has_failed or entry.rank.must_wait else 0)
 
     def _candidate(self, slot: Node) -> _Candidate:

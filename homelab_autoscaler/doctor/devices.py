@@ -71,7 +71,7 @@ def check_power_meters(state: DoctorState) -> Iterator[Finding]:
         if meter_ids(slot) <= set(record.verified):
             yield check.passed("The power meter has measured the running machine.", state.name_of(slot))
             continue
-        since = f" since it gave a wrong reading at {format_time(record.withdrawn_at)}" if record.withdrawn_at else ""
+        since = f" since it gave a wrong reading at {format_time(record.reset_at)}" if record.reset_at else ""
         yield check.warning(
             f"The power meter has not been seen at or above idleBelowWatts{since}. Until it is, power is not removed.",
             state.name_of(slot),

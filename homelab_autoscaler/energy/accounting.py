@@ -2,13 +2,12 @@
 
 The record has one open interval, during which the machine is on, off or in an unknown state. When the state changes,
 `record_energy` adds that interval to the daily totals and opens the next one. A *session* is an interval
-during which the machine is on. A *tally* is the `EnergyTotals` of some period. Its `unrated_seconds` are the time on
-with neither a meter nor known watts. An *outage* is a period in which no manager was the leader, so the machine's state
-was not observed.
+during which the machine is on. A *tally* is the `EnergyTotals` of some period. An *outage* is a period in which no
+manager was the leader, so the machine's state was not observed.
 
 Energy is *measured* if the startup and shutdown Jobs both read the total of a smart plug's meter. Otherwise it is
-estimated from the slot's `spec.watts`, which the API calls *declared*. The record also holds the counters behind the
-energy metrics, and `claim_energy` computes the energy of one claim from it.
+*estimated* from the slot's `spec.watts`. The record also holds the counters behind the energy metrics, and
+`claim_energy` computes the energy of one claim from it.
 
 Times are whole seconds since the epoch. The parts of an interval therefore add up exactly wherever it is split, and
 days with a daylight saving change get their real length.
@@ -78,8 +77,8 @@ def pool_tariff(group: Group | None) -> Tariff:
 
 
 def manager_outages(group: Group | None) -> list[ManagerOutage]:
-    """Return the outages that are recorded in the Group's `status.managerAway`."""
-    return (group.status.manager_away if group else None) or []
+    """Return the outages that are recorded in the Group's `status.managerOutages`."""
+    return (group.status.manager_outages if group else None) or []
 
 
 class EstimatedWatts(NamedTuple):
@@ -105,7 +104,7 @@ def estimated_watts(slot: Node, state: EnergyState) -> EstimatedWatts:
 def energy_source(tally: EnergyTotals) -> EnergySource:
     """Return whether the tally's energy was estimated, measured or both."""
     if not tally.measured_joules:
-        return EnergySource.DECLARED
+        return EnergySource.ESTIMATED
     return EnergySource.MEASURED if tally.measured_joules == tally.joules else EnergySource.MIXED
 
 
@@ -176,7 +175,7 @@ class EnergyInterval:
             joules=known_seconds * (self.watts or 0),
             saved_joules=known_seconds * (self.saved_watts or 0),
             unknown_seconds=unknown_seconds,
-            unrated_seconds=on_seconds if self.watts is None else 0,
+            unknown_watts_seconds=on_seconds if self.watts is None else 0,
         )
 
     def without_provisional(self, open_interval: OpenInterval) -> EnergyInterval:
@@ -224,7 +223,7 @@ class CounterValues(NamedTuple):
 
     on_seconds: int
     measured_joules: int
-    declared_joules: int
+    estimated_joules: int
     saved_joules: int
     cost_micros: int
 
@@ -234,7 +233,7 @@ def add_to_counters(record: EnergyRecord, added: EnergyTotals, tariff: Tariff, l
 
     Counters stored by an earlier leader are ignored, so they restart at zero.
     """
-    price = float(record.open.price_per_kwh or tariff.price_per_kwh or 0)
+    price = float(record.open_interval.price_per_kwh or tariff.price_per_kwh or 0)
     cost = round(added.joules * price * _MICROS_PER_UNIT / JOULES_PER_KWH)
     increase = CounterValues(
         added.on_seconds, added.measured_joules, added.joules - added.measured_joules, added.saved_joules, cost
@@ -283,10 +282,10 @@ def claim_energy(
         return None
     start = epoch_seconds(max(status.started_at, status.power_requested_at or status.started_at))
     record = slot.status.energy.without_days()
-    until_now = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), outages)
+    until_now = EnergyInterval.from_open(slot, record.open_interval, epoch_seconds(now), outages)
     parts = []
     if until_now.state is EnergyState.ON:
-        measured = metered_joules(record.open, meter_joules, until_now.end)
+        measured = metered_joules(record.open_interval, meter_joules, until_now.end)
         parts.append(replace(until_now, measured_joules=measured))
     if record.last_session is not None:  # The record may already have closed the claim's session.
         parts.append(
@@ -301,7 +300,7 @@ def claim_energy(
         )
     used = sum_tallies(part.tally(start) for part in parts)
     # Zero joules is a real result only if the machine was on, with a meter or known watts for all of that time.
-    is_energy_known = used.on_seconds > 0 and used.unrated_seconds == 0
+    is_energy_known = used.on_seconds > 0 and used.unknown_watts_seconds == 0
     if used.joules or is_energy_known:
         joules = min(used.joules, MAX_ENERGY_VALUE)
         return ClaimEnergy(on_seconds=used.on_seconds, joules=joules, source=energy_source(used))

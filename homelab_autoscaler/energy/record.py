@@ -88,14 +88,14 @@ def _advance_energy_record(slot: Node, observation: EnergyObservation) -> Energy
     stored = slot.status.energy
     if stored is None:
         return EnergyRecord(
-            since=_from_epoch_seconds(now), open=_new_open_interval(slot, observation, observation.state, now)
+            since=_from_epoch_seconds(now), open_interval=_new_open_interval(slot, observation, observation.state, now)
         )
     record = stored.without_days()  # The status is kept packed in memory, with the daily totals in `stored.days()`.
-    if record.open.state is observation.state and not record.open.is_provisional:
+    if record.open_interval.state is observation.state and not record.open_interval.is_provisional:
         return None
     observation = _without_earlier_startup(observation, record.last_session)
 
-    current = record.open
+    current = record.open_interval
     last_session = record.last_session
     closed: list[EnergyInterval] = []
     if current.is_provisional:
@@ -110,12 +110,12 @@ def _advance_energy_record(slot: Node, observation: EnergyObservation) -> Energy
 
     # The metrics already include the open interval. The totals must grow by at least that published amount, or they
     # would appear to decrease.
-    published = EnergyInterval.from_open(slot, record.open, now).without_provisional(record.open)
+    published = EnergyInterval.from_open(slot, record.open_interval, now).without_provisional(record.open_interval)
     added_joules = max(published.tally().joules, sum(part.tally().joules for part in closed))
     counters = _advance_counters(record, published, closed, observation)
     return EnergyRecord(
         since=record.since,
-        open=current,
+        open_interval=current,
         days=_daily_totals(stored.days(), closed, observation),
         total_joules=min(record.total_joules + added_joules, MAX_ENERGY_VALUE),
         last_session=last_session,
@@ -199,7 +199,7 @@ def _new_open_interval(slot: Node, observation: EnergyObservation, state: Energy
     """Return a new open interval. It is provisional until the startup has begun and no meter reading is due."""
     watts = estimated_watts(slot, state)
     meter = observation.startup_joules if state is EnergyState.ON else None
-    source = EnergySource.DECLARED if meter is None else EnergySource.MEASURED
+    source = EnergySource.ESTIMATED if meter is None else EnergySource.MEASURED
     startup_begun = observation.running or observation.unsuspended_at is not None
     is_provisional = state is EnergyState.ON and (observation.reading_due or not startup_begun)
     return OpenInterval(

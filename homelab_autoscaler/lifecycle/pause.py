@@ -263,7 +263,7 @@ def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
         return True
     if claim.is_successor or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
         return False
-    if claim.status.inherited_debt:
+    if claim.status.inherited_pending_shutdown:
         return True
     record = PendingShutdown.read(snapshot.slot)
     if record is not None and record.is_pending and (record.claim_uid != claim.uid or record.carried_over):

@@ -1,7 +1,7 @@
 """Energy metrics, computed from the slots' energy records on each scrape. Unknown values have no series.
 
-Energy is either measured by a meter or estimated from the watts that the user entered in the slot's `spec.watts`. The
-API and the `source` label call an estimated value "declared". See docs/design/energy.md.
+Energy is either measured by a meter or estimated from the watts that the user entered in the slot's `spec.watts`.
+See docs/design/energy.md.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def energy_families(
     rows = list(_read_slots(slots, groups, *leader_period)) if leader_period else []
     yield _counter(
         "energy_joules",
-        "Energy used by a machine. The source is declared (estimated from spec.watts) or measured "
+        "Energy used by a machine. The source is estimated (from spec.watts) or measured "
         "(read from a meter at shutdown)",
         _joules_samples(rows),
         extra_labels=("source",),
@@ -95,7 +95,7 @@ def energy_families(
     )
     for row in rows:
         if row.current_watts is not None:
-            power_gauge.add_metric((*row.labels, EnergySource.DECLARED), row.current_watts)
+            power_gauge.add_metric((*row.labels, EnergySource.ESTIMATED), row.current_watts)
     yield power_gauge
 
 
@@ -117,8 +117,8 @@ def _read_slots(
 
 def _joules_samples(rows: Iterable[_SlotEnergy]) -> Iterator[tuple[tuple[str, ...], float]]:
     for row in rows:
-        if row.has_estimate or row.counters.declared_joules:
-            yield (*row.labels, EnergySource.DECLARED), row.counters.declared_joules
+        if row.has_estimate or row.counters.estimated_joules:
+            yield (*row.labels, EnergySource.ESTIMATED), row.counters.estimated_joules
         # Export the series from 0. Otherwise `increase()` would miss the first measurement.
         if row.may_have_meter or row.counters.measured_joules:
             yield (*row.labels, EnergySource.MEASURED), row.counters.measured_joules

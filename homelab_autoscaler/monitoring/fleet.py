@@ -223,7 +223,7 @@ def _attempt_metrics(slots: Sequence[LabeledSlot], claims: Sequence[NodeClaim]) 
 
 def _consecutive_boot_failures(slot: Node) -> int:
     last_claim = slot.status.last_claim
-    if last_claim is None or last_claim.streak_at is None:  # No boot failure has been counted.
+    if last_claim is None or last_claim.last_failure_at is None:  # No boot failure has been counted.
         return 0
     return last_claim.attempt
 

@@ -84,7 +84,7 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
         return fields
     cutoff = at - timedelta(seconds=limits.history_window)
     new_transition = SlotTransition(
-        at=at, from_phase=status.phase, to=phase, claim=claim.name if claim else "", reason=reason
+        at=at, from_phase=status.phase, to=phase, claim=claim.name if claim else None, reason=reason or None
     )
     transitions = [transition for transition in status.recent_transitions if transition.at > cutoff]
     transitions.append(new_transition)
@@ -108,13 +108,8 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
     return fields | _activation_fields(status, activations[-limits.max_activations :])
 
 
-def record_display_status(  # noqa: PLR0917 - the same arguments as `record_phase`
-    status: SlotStatus,
-    display_status: DisplayStatus,
-    at: datetime,
-    claim: ClaimInput | None,
-    reason: str,
-    limits: HistoryLimits,
+def record_display_status(
+    status: SlotStatus, display_status: DisplayStatus, at: datetime, limits: HistoryLimits
 ) -> JsonObject:
     """Return the status patch that records the display status. It is empty if the display status is unchanged.
 
@@ -124,10 +119,7 @@ def record_display_status(  # noqa: PLR0917 - the same arguments as `record_phas
     if display_status is status.display_status:
         return {}
     cutoff = at - timedelta(seconds=limits.history_window)
-    changes = [
-        *status.display_status_history,
-        DisplayStatusChange(at=at, to=display_status, claim=claim.name if claim else "", reason=reason),
-    ]
+    changes = [*status.display_status_history, DisplayStatusChange(at=at, to=display_status)]
     kept = [change for index, change in enumerate(changes[:-1]) if changes[index + 1].at > cutoff] + changes[-1:]
     has_shut_down = display_status is DisplayStatus.OFF and status.display_status not in _NO_SHUTDOWN_BEFORE_OFF
     return {

@@ -169,8 +169,7 @@ def needs_shutdown(
         record: The slot's annotation. It can show that this claim's shutdown completed even after the Job was deleted.
     """
     # A completed claim was confirmed off or abandoned, even if its finalizer has not been removed yet.
-    # `inherited_debt` means that the claim received the pending shutdown of a superseded claim.
-    if claim.phase is ClaimPhase.COMPLETED or not (claim.committed or claim.status.inherited_debt):
+    if claim.phase is ClaimPhase.COMPLETED or not (claim.committed or claim.status.inherited_pending_shutdown):
         return False
     if record is not None and record.claim_uid == claim.uid and not record.is_pending:
         return False

@@ -1,7 +1,7 @@
 """Computes uptime, energy, cost and savings for machines, pools and claims.
 
 A slot's energy record (`status.energy`) has totals up to the machine's last change of power state. The time since then
-is the "open interval" (`record.open`), which this module adds to those totals. A "tally" holds the seconds and joules
+is the "open interval", which this module adds to those totals. A "tally" holds the seconds and joules
 of a period. "Manager outages" are the times in which the operator was not running.
 
 Unknown values are None, never 0. Cost uses the pool's current price. See docs/design/energy.md.
@@ -65,7 +65,7 @@ class Figures(JsonView):
     """Hours with an unknown power state. They count neither as uptime nor toward savings."""
     kwh: float | None = None
     source: str | None = None
-    """Where kwh and cost come from: measured, declared (estimated) or mixed."""
+    """Where kwh and cost come from: measured, estimated or mixed."""
     cost: float | None = None
     saved_kwh: float | None = None
     """Energy saved compared with idling instead of being off, based on estimated watts."""
@@ -108,7 +108,7 @@ def slot_energy(
     record = stored_record.without_days()  # The daily tallies are kept apart from the rest of the record.
     tallies_by_iso_date = stored_record.days()
     today = now.astimezone(zone).date()
-    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), manager_outages(group))
+    open_interval = EnergyInterval.from_open(slot, record.open_interval, epoch_seconds(now), manager_outages(group))
     has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
     figures = {}
     for period in periods:
@@ -170,12 +170,12 @@ def _countable_interval(slot: Node, record: EnergyRecord, now: datetime) -> Ener
 
     This leaves out the last few seconds and values that may still be corrected, such as a metered machine's estimate.
     """
-    open_interval = EnergyInterval.from_open(slot, record.open, end=epoch_seconds(now) - _TOTALS_LAG)
-    return open_interval.without_provisional(record.open)
+    open_interval = EnergyInterval.from_open(slot, record.open_interval, end=epoch_seconds(now) - _TOTALS_LAG)
+    return open_interval.without_provisional(record.open_interval)
 
 
 def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
-    state = record.open.state
+    state = record.open_interval.state
     if state is EnergyState.OFF and possibly_on_since(slot):
         return None  # The machine is reported as off, but may really be on.
     return estimated_watts(slot, state).used
@@ -197,8 +197,7 @@ def _tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -
         saved_kwh=saved,
         saved_cost=_cost(saved, tariff),
         currency=tariff.currency,
-        # Unrated seconds are uptime with neither a meter reading nor estimated watts.
-        partial=kwh is not None and tally.unrated_seconds > 0,
+        partial=kwh is not None and tally.unknown_watts_seconds > 0,
     )
 
 

@@ -27,15 +27,17 @@ def status_timeline(slot: Node, now: datetime) -> tuple[Span, ...]:
 def status_transitions(slot: Node) -> tuple[Transition, ...]:
     """Return the changes of the slot's display status, newest first.
 
-    A change stores its claim's latest reason. A repeated reason is left out, or a shutdown would show `MachineReady`.
+    The claim and its reason come from the latest phase change, if the status still has it. A repeated reason is left
+    out, or a shutdown would show `MachineReady`.
     """
-    changes = slot.status.display_status_history
+    phase_changes = slot.status.recent_transitions[::-1]
     transitions = []
-    for previous, change in zip([None, *changes], changes, strict=False):
-        is_repeated = previous is not None and (previous.claim, previous.reason) == (change.claim, change.reason)
-        reason = "" if is_repeated else change.reason
-        before = previous.to if previous else None
-        transitions.append(Transition(change.at, before, change.to, change.claim or None, reason or None))
+    before, previous_cause = None, None
+    for change in slot.status.display_status_history:
+        cause = next(((entry.claim, entry.reason) for entry in phase_changes if entry.at <= change.at), (None, None))
+        claim, reason = cause
+        transitions.append(Transition(change.at, before, change.to, claim, None if cause == previous_cause else reason))
+        before, previous_cause = change.to, cause
     return tuple(reversed(transitions))
 
 

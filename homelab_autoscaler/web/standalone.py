@@ -112,8 +112,8 @@ class _ListedEvents:
         for slot in snapshot.slots:
             slots[Node.resource.kind, slot.name] = slot.name
             slots[NodeReclaim.resource.kind, slot.name] = slot.name  # A NodeReclaim has its slot's name.
-            for transition in slot.status.recent_transitions:
-                slots[NodeClaim.resource.kind, transition.claim] = slot.name
+            for name in filter(None, (transition.claim for transition in slot.status.recent_transitions)):
+                slots[NodeClaim.resource.kind, name] = slot.name
         for claim in snapshot.claims:
             slots[NodeClaim.resource.kind, claim.name] = claim.slot_name
         for schedule in snapshot.schedules:

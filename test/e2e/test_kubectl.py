@@ -32,9 +32,10 @@ def test_kubectl_status_and_explain_show_state_and_reason(lab, claimed, wait_unt
 
     wait_until(its_events_are_written)
     slots = lab.kubectl("get", "nodes.infra.homecluster.dev").stdout
-    assert " ".join(slots.splitlines()[0].split()) == "NAME STATUS POWERSTATE PHASE GROUP ZONE CLAIM SINCE ON24H AGE"
+    assert " ".join(slots.splitlines()[0].split()) == "NAME STATUS PHASE GROUP CLAIM SINCE AGE REASON"
     row = next(line for line in slots.splitlines() if line.startswith("rack-1")).split()
-    assert row[1:6] == ["Ready", "on", "ready", "rack", claimed]
+    assert row[1:5] == ["Ready", "ready", "rack", claimed]
+    assert " ".join(row[7:]).startswith("requested by a user")
 
     wide = lab.kubectl("get", "nodeclaims", "-o", "wide").stdout.splitlines()
     assert wide[0].split()[:7] == ["NAME", "SLOT", "PHASE", "ATTEMPT", "REASON", "DEADLINE", "DELETED"]

@@ -52,12 +52,12 @@ def slot_status(now, sessions, phase, watts):
             transitions += [(end, "draining", "NodeDeleted"), (end - 0.05, "off", "")]
     if phase == "reclaimed":
         transitions.append((6, "reclaimed", "EmergencyReclaim"))
-    changes = []  # (hours ago, new display status, reason)
-    for at, to, reason in transitions:
+    changes = []  # (hours ago, new display status)
+    for at, to, _ in transitions:
         if to == "draining":
-            changes += [(at + 0.1, "ScalingDown", ""), (at, "PoweringOff", reason)]
+            changes += [(at + 0.1, "ScalingDown"), (at, "PoweringOff")]
         else:
-            changes.append((at, to.capitalize(), reason))
+            changes.append((at, to.capitalize()))
     previous_phases = [None, *(to for _, to, _ in transitions)]
     entries = [
         {"at": hours_ago(now, at), "from": previous_phases[n], "to": to, "reason": reason}
@@ -69,19 +69,16 @@ def slot_status(now, sessions, phase, watts):
         "onSeconds": on_seconds,
         "joules": on_seconds * watts,
         "savedJoules": (86400 - on_seconds) * watts,
-        "measured": False,
     }
     hours_today = (now - datetime.combine(today, time(), ZoneInfo(ZONE))) / timedelta(hours=1)
     on_seconds_today = int(sum(max(0, min(start, hours_today) - end) for start, end in sessions if end) * 3600)
     days = [{"date": str(today - timedelta(days=days_ago)), **day} for days_ago in range(30, 0, -1)]
-    days.append(
-        {"date": str(today), "onSeconds": on_seconds_today, "joules": on_seconds_today * watts, "measured": False}
-    )
+    days.append({"date": str(today), "onSeconds": on_seconds_today, "joules": on_seconds_today * watts})
     open_intervals = {"off": {"state": "off", "watts": 0, "savedWatts": watts}, "reclaimed": {"state": "unknown"}}
     return {
         "displayStatus": phase.capitalize(),
         "displayStatusSince": entries[-1]["at"],
-        "displayStatusHistory": [{"at": hours_ago(now, at), "to": to, "reason": reason} for at, to, reason in changes],
+        "displayStatusHistory": [{"at": hours_ago(now, at), "to": to} for at, to in changes],
         "phase": phase,
         "observedGeneration": 1,
         "lastTransitionTime": entries[-1]["at"],
@@ -89,9 +86,9 @@ def slot_status(now, sessions, phase, watts):
         "recentActivations": [hours_ago(now, start) for start, _ in sessions],
         "energy": {
             "since": hours_ago(now, 31 * 24),
-            "open": {
+            "openInterval": {
                 "from": entries[-1]["at"],
-                "source": "declared",
+                "source": "estimated",
                 **open_intervals.get(phase, {"state": "on", "watts": watts}),
             },
             "days": days,
@@ -223,7 +220,7 @@ class SampleHomelab:
             self.put("Pod", f"work-{number}", version="v1", spec=pod | {"nodeName": f"rack-{1 + number % 2}"})
 
     def _create_unavailable_machines(self):
-        self.report("Node", "rack-5", {"lastClaim": {"phase": "failed", "attempt": 3, "streakAt": self.ago(0.1)}})
+        self.report("Node", "rack-5", {"lastClaim": {"phase": "failed", "attempt": 3, "lastFailureAt": self.ago(0.1)}})
         self.set_problem_condition("rack-5", "3 boots in a row failed", "Exhausted")
         reclaim_spec = {
             "slotRef": {"name": "desk-2"},

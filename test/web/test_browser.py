@@ -135,9 +135,9 @@ def test_html_in_object_fields_is_rendered_as_text(window, origin, homelab, requ
 
     with homelab.temporary_slot() as slot:
         expect(row(page, slot)).to_be_visible()
-        homelab.report(
-            "Node", slot, {"displayStatusHistory": [{"at": homelab.ago(1), "to": "Off", "reason": INJECTION_PAYLOAD}]}
-        )
+        at = homelab.ago(1)
+        phases = [{"at": at, "to": "off", "reason": INJECTION_PAYLOAD}]
+        homelab.report("Node", slot, {"displayStatusHistory": [{"at": at, "to": "Off"}], "recentTransitions": phases})
         homelab.set_problem_condition(slot, INJECTION_PAYLOAD)
         homelab.event("hostile", "Group", INJECTION_PAYLOAD, "<b>", INJECTION_PAYLOAD)
         request.addfinalizer(lambda: homelab.remove("Event", "hostile", "v1"))

@@ -70,7 +70,7 @@ def test_json_matches_its_schema_and_the_status_command(origin, homelab):
         "problemCount": 1,
         "watts": 330,
     }
-    assert summary.items() >= (counted | {"timeZone": ZONE, "energySource": "declared", "stale": False}).items()
+    assert summary.items() >= (counted | {"timeZone": ZONE, "energySource": "estimated", "stale": False}).items()
     assert summary["costToday"] == pytest.approx(0.32 * summary["kwhToday"])
     assert not re.search("rack|desk|homelab|builds", json.dumps(summary))
     with connected(str(homelab.plane.kubeconfig)) as (client, _, clock):
@@ -162,7 +162,7 @@ def test_copyable_commands_include_the_kubeconfig_and_context(homelab, tmp_path)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("at", ["9999-12-31T23:59:59-12:00", "0001-01-01T00:00:01+12:00"])
 def test_extreme_timestamps_in_one_slot_do_not_break_any_page(homelab, at):
-    last = {"phase": "failed", "attempt": 9, "streakAt": at}
+    last = {"phase": "failed", "attempt": 9, "lastFailureAt": at}
     forged = {"lastClaim": last, "lastTransitionTime": at, "recentTransitions": [{"at": at, "to": "off"}]}
     forged |= {"displayStatusSince": at, "displayStatusHistory": [{"at": at, "to": "Off"}]}
     with homelab.temporary_slot() as slot:

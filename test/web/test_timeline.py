@@ -51,9 +51,13 @@ def test_boot_history_includes_failed_boots_but_not_cordons():
     assert [(boot.seconds, boot.ready) for boot in found] == [(None, True), (3600, False)]
 
 
-def test_reason_is_not_repeated_within_one_claim():
-    changes = [("Ready", "a"), ("Draining", "a"), ("Off", "a"), ("Ready", "b")]
-    rows = [{"at": timestamp_at(-60), "to": to, "claim": claim, "reason": "MachineReady"} for to, claim in changes]
-    machine = Builders.slot(status={"displayStatusHistory": rows})
-    for entries in (status_transitions(machine), status_timeline(machine, NOW)):
-        assert [entry.reason for entry in entries] == ["MachineReady", None, None, "MachineReady"]
+def test_claim_and_reason_come_from_the_latest_phase_change_and_reason_is_not_repeated():
+    def rows(*changes, **fields):
+        return [{"at": timestamp_at(-60 * minutes), "to": to, **fields} for minutes, to in changes]
+
+    statuses = rows((5, "Off"), (4, "Ready"), (3, "Draining"), (2, "PoweringOff"), (1, "Ready"))
+    phases = rows((4, "ready"), (3, "draining"), claim="a", reason="MachineReady")
+    phases += rows((1, "ready"), claim="b", reason="MachineReady")
+    machine = Builders.slot(status={"displayStatusHistory": statuses, "recentTransitions": phases})
+    assert [entry.claim for entry in status_transitions(machine)] == ["b", "a", "a", "a", None]
+    assert [span.reason for span in status_timeline(machine, NOW)] == [None, "MachineReady", None, None, "MachineReady"]

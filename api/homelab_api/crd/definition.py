@@ -148,15 +148,15 @@ DEFINITIONS: Final = (
         ("slot", "slots"),
         (
             PrinterColumn("Status", ".status.displayStatus", "What is happening to the machine."),
-            PrinterColumn("Powerstate", ".status.powerState", "`on` if the node is Ready, otherwise `off`."),
             PrinterColumn("Phase", ".status.phase", "Phase of the slot."),
             # The API server shows the first label that exists.
             PrinterColumn("Group", r".metadata.labels['infra\.homecluster\.dev/group','group']", "The pool."),
-            PrinterColumn("Zone", r".spec.nodeLabels.topology\.kubernetes\.io/zone", "The zone in `spec.nodeLabels`."),
             PrinterColumn("Claim", ".status.claim", "The active claim for the machine."),
             PrinterColumn("Since", ".status.displayStatusSince", "Time since the status changed.", type="date"),
-            PrinterColumn("On24h", ".status.activationsLast24H", "Boots in the last 24 hours.", type="integer"),
             _AGE,
+            PrinterColumn("Powerstate", ".status.powerState", "`on` while the node is Ready.", priority=1),
+            PrinterColumn("Zone", r".spec.nodeLabels.topology\.kubernetes\.io/zone", "The node's zone.", priority=1),
+            PrinterColumn("On24h", ".status.activationsLast24H", "Boots in 24 hours.", type="integer", priority=1),
             PrinterColumn(
                 "Observed",
                 '.status.conditions[?(@.type=="Observed")].reason',
@@ -171,7 +171,10 @@ DEFINITIONS: Final = (
             ),
             PrinterColumn("Node", ".spec.kubernetesNodeName", "Name of the machine's Kubernetes node.", priority=1),
             PrinterColumn("Last-Claim", ".status.lastClaim.name", "The most recently finished claim.", priority=1),
-            PrinterColumn("Reason", ".status.lastClaim.reason", "Why that claim ended.", priority=1),
+            PrinterColumn("Last-Reason", ".status.lastClaim.reason", "Why that claim ended.", priority=1),
+            PrinterColumn(
+                "Reason", '.status.conditions[?(@.type=="Ready")].message', "Why the machine has its status."
+            ),
         ),
     ),
     Definition(

@@ -32,7 +32,7 @@ class EnergySource(StrEnum):
 
     MEASURED = "measured"
     """Read from a meter's total."""
-    DECLARED = "declared"
+    ESTIMATED = "estimated"
     """Estimated from the elapsed time and the slot's `watts`."""
     MIXED = "mixed"
     """The sum of measured and estimated values."""
@@ -133,7 +133,7 @@ class EnergyCounters(KubeModel):
     """Time that the machine was on."""
     measured_joules: Count = 0
     """Energy measured by a meter."""
-    declared_joules: Count = 0
+    estimated_joules: Count = 0
     """Energy estimated from `watts`."""
     saved_joules: Count = 0
     """Energy saved."""
@@ -150,15 +150,13 @@ class EnergyDay(KubeModel):
     """How long the machine was on."""
     joules: Count
     """Energy used, both while on and while off."""
-    measured: bool
-    """Whether all of `joules` was measured by a meter."""
     measured_joules: Count | None = None
     """The part of `joules` that was measured by a meter."""
     saved_joules: Count | None = None
     """Energy saved by being off instead of idle."""
     unknown_seconds: Count | None = None
     """How long the power state was unknown."""
-    unrated_seconds: Count | None = None
+    unknown_watts_seconds: Count | None = None
     """The part of `onSeconds` with neither a meter nor `watts.idle`. It is not included in `joules`."""
 
 
@@ -170,14 +168,14 @@ class EnergyRecord(KubeModel):
 
     since: Time
     """Start of the record."""
-    open: OpenInterval
+    open_interval: OpenInterval
     """The interval since the last state change. It is not yet included in `days`."""
     days: Annotated[list[EnergyDay], ListType("atomic"), Bounds(max_items=MAX_ENERGY_DAYS)] = Field(
         default_factory=list
     )
     """The last 31 days, oldest first."""
     total_joules: Count = 0
-    """Energy since the start of the record, excluding `open`."""
+    """Energy since the start of the record, excluding `openInterval`."""
     last_session: PowerSession | None = None
     """The last finished period in which the machine was on. Used to compute a claim's energy."""
     counters: EnergyCounters | None = None
@@ -192,13 +190,12 @@ class EnergyTotals(NamedTuple):
     measured_joules: int = 0
     saved_joules: int = 0
     unknown_seconds: int = 0
-    unrated_seconds: int = 0
+    unknown_watts_seconds: int = 0
 
     def to_energy_day(self, date: str) -> EnergyDay:
         """Return these totals as the `EnergyDay` for a date, omitting optional values that are 0."""
         values = {name: value for name, value in self._asdict().items() if value or name in {"on_seconds", "joules"}}
-        fully_measured = self.joules > 0 and self.measured_joules == self.joules
-        return EnergyDay(date=date, measured=fully_measured, **values)
+        return EnergyDay(date=date, **values)
 
 
 @dataclass(frozen=True, slots=True)

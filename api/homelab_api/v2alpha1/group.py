@@ -170,9 +170,9 @@ class GroupStatus(KubeModel):
     """When the target size last changed."""
     last_scale_action: Annotated[str | None, Bounds(max_length=256)] = None
     """Description of the last change of the target size."""
-    manager_away: Annotated[list[ManagerOutage] | None, ListType("atomic"), Bounds(max_items=MAX_MANAGER_OUTAGES)] = (
-        None
-    )
+    manager_outages: Annotated[
+        list[ManagerOutage] | None, ListType("atomic"), Bounds(max_items=MAX_MANAGER_OUTAGES)
+    ] = None
     """Recent periods when the operator was not running. The energy report counts them as unknown."""
     wake_on_demand: WakeOnDemandStatus | None = None
     """State of wake on demand, if `spec.wakeOnDemand` is set."""

@@ -210,8 +210,8 @@ class LastClaim(KubeModel):
     """When the last of those attempts was made."""
     reached_ready: bool = False
     """Whether the machine became ready."""
-    streak_at: Time | None = None
-    """When the count of consecutive failed startups last increased."""
+    last_failure_at: Time | None = None
+    """When a startup last failed. Absent if no consecutive failures are counted."""
     energy: ClaimEnergy | None = None
     """Energy used for the claim."""
 
@@ -225,9 +225,9 @@ class SlotTransition(KubeModel):
     """Previous phase. Absent for the slot's first phase."""
     to: SlotPhase
     """New phase."""
-    claim: Name = ""
+    claim: Name | None = None
     """The claim at that time."""
-    reason: Annotated[str, Bounds(max_length=320)] = ""
+    reason: Annotated[str | None, Bounds(max_length=320)] = None
     """Reason for the change."""
 
 
@@ -238,10 +238,6 @@ class DisplayStatusChange(KubeModel):
     """When the change was recorded."""
     to: DisplayStatus
     """New display status."""
-    claim: Name = ""
-    """The claim at that time."""
-    reason: Annotated[str, Bounds(max_length=256)] = ""
-    """The reason that the claim reported at that time."""
 
 
 class MeterRecord(KubeModel):
@@ -251,7 +247,7 @@ class MeterRecord(KubeModel):
         default_factory=list
     )
     """For each meter that has read `idleBelowWatts` or more, a hash of its device's settings."""
-    withdrawn_at: Time | None = None
+    reset_at: Time | None = None
     """When `verified` was last cleared, because a meter contradicted the state of the machine."""
 
 

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
 spec:
   group: infra.homecluster.dev
   names:
@@ -826,7 +826,7 @@ spec:
                 description: Description of the last change of the target size.
                 type: string
                 maxLength: 256
-              managerAway:
+              managerOutages:
                 description: Recent periods when the operator was not running. The energy report counts them as
                   unknown.
                 type: array

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
 spec:
   group: infra.homecluster.dev
   names:
@@ -231,7 +231,7 @@ spec:
                 description: Name of the machine's Kubernetes node.
                 type: string
                 maxLength: 253
-              inheritedDebt:
+              inheritedPendingShutdown:
                 description: An earlier claim may have powered the machine on, so this claim powers it off when
                   it ends.
                 type: boolean
@@ -294,7 +294,7 @@ spec:
                     type: string
                     enum:
                     - measured
-                    - declared
+                    - estimated
                     - mixed
               strayPod:
                 description: Set while wake on demand keeps the machine on only for pods that did not wake it.

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
 spec:
   group: infra.homecluster.dev
   names:
@@ -5408,14 +5408,6 @@ spec:
                       - Reclaimed
                       - Unmanaged
                       - Unknown
-                    claim:
-                      description: The claim at that time.
-                      type: string
-                      maxLength: 253
-                    reason:
-                      description: The reason that the claim reported at that time.
-                      type: string
-                      maxLength: 256
                   required:
                   - at
                   - to
@@ -5529,8 +5521,8 @@ spec:
                   reachedReady:
                     description: Whether the machine became ready.
                     type: boolean
-                  streakAt:
-                    description: When the count of consecutive failed startups last increased.
+                  lastFailureAt:
+                    description: When a startup last failed. Absent if no consecutive failures are counted.
                     type: string
                     format: date-time
                     maxLength: 64
@@ -5553,7 +5545,7 @@ spec:
                         type: string
                         enum:
                         - measured
-                        - declared
+                        - estimated
                         - mixed
               lastTransitionTime:
                 description: When the phase last changed.
@@ -5642,7 +5634,7 @@ spec:
                     type: string
                     format: date-time
                     maxLength: 64
-                  open:
+                  openInterval:
                     description: The interval since the last state change. It is not yet included in `days`.
                     type: object
                     properties:
@@ -5675,7 +5667,7 @@ spec:
                         type: string
                         enum:
                         - measured
-                        - declared
+                        - estimated
                         - mixed
                       meterJoules:
                         description: Meter total read by the startup Job.
@@ -5716,9 +5708,6 @@ spec:
                           type: integer
                           format: int64
                           minimum: 0
-                        measured:
-                          description: Whether all of `joules` was measured by a meter.
-                          type: boolean
                         measuredJoules:
                           description: The part of `joules` that was measured by a meter.
                           type: integer
@@ -5734,7 +5723,7 @@ spec:
                           type: integer
                           format: int64
                           minimum: 0
-                        unratedSeconds:
+                        unknownWattsSeconds:
                           description: The part of `onSeconds` with neither a meter nor `watts.idle`. It is not
                             included in `joules`.
                           type: integer
@@ -5744,11 +5733,10 @@ spec:
                       - date
                       - onSeconds
                       - joules
-                      - measured
                     x-kubernetes-list-type: atomic
                     maxItems: 31
                   totalJoules:
-                    description: Energy since the start of the record, excluding `open`.
+                    description: Energy since the start of the record, excluding `openInterval`.
                     type: integer
                     format: int64
                     minimum: 0
@@ -5800,7 +5788,7 @@ spec:
                         type: integer
                         format: int64
                         minimum: 0
-                      declaredJoules:
+                      estimatedJoules:
                         description: Energy estimated from `watts`.
                         type: integer
                         format: int64
@@ -5819,7 +5807,7 @@ spec:
                     - since
                 required:
                 - since
-                - open
+                - openInterval
               meters:
                 description: The power meters that a Job may trust before it removes power.
                 type: object
@@ -5832,7 +5820,7 @@ spec:
                       maxLength: 16
                     x-kubernetes-list-type: atomic
                     maxItems: 8
-                  withdrawnAt:
+                  resetAt:
                     description: When `verified` was last cleared, because a meter contradicted the state of the
                       machine.
                     type: string
@@ -5895,10 +5883,6 @@ spec:
       type: string
       jsonPath: .status.displayStatus
       description: What is happening to the machine.
-    - name: Powerstate
-      type: string
-      jsonPath: .status.powerState
-      description: '`on` if the node is Ready, otherwise `off`.'
     - name: Phase
       type: string
       jsonPath: .status.phase
@@ -5907,10 +5891,6 @@ spec:
       type: string
       jsonPath: .metadata.labels['infra\.homecluster\.dev/group','group']
       description: The pool.
-    - name: Zone
-      type: string
-      jsonPath: .spec.nodeLabels.topology\.kubernetes\.io/zone
-      description: The zone in `spec.nodeLabels`.
     - name: Claim
       type: string
       jsonPath: .status.claim
@@ -5919,14 +5899,25 @@ spec:
       type: date
       jsonPath: .status.displayStatusSince
       description: Time since the status changed.
-    - name: On24h
-      type: integer
-      jsonPath: .status.activationsLast24H
-      description: Boots in the last 24 hours.
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
       description: Time since the object was created.
+    - name: Powerstate
+      type: string
+      jsonPath: .status.powerState
+      description: '`on` while the node is Ready.'
+      priority: 1
+    - name: Zone
+      type: string
+      jsonPath: .spec.nodeLabels.topology\.kubernetes\.io/zone
+      description: The node's zone.
+      priority: 1
+    - name: On24h
+      type: integer
+      jsonPath: .status.activationsLast24H
+      description: Boots in 24 hours.
+      priority: 1
     - name: Observed
       type: string
       jsonPath: .status.conditions[?(@.type=="Observed")].reason
@@ -5947,8 +5938,12 @@ spec:
       jsonPath: .status.lastClaim.name
       description: The most recently finished claim.
       priority: 1
-    - name: Reason
+    - name: Last-Reason
       type: string
       jsonPath: .status.lastClaim.reason
       description: Why that claim ended.
       priority: 1
+    - name: Reason
+      type: string
+      jsonPath: .status.conditions[?(@.type=="Ready")].message
+      description: Why the machine has its status.

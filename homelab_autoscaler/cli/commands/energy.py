@@ -161,7 +161,7 @@ def _usage_json(name: str, usage: EnergyUsage) -> JsonObject:
         "name": name,
         "timeZone": usage.time_zone,
         "since": format_time(usage.since) if usage.since else None,
-        "declaredWattsNow": usage.watts_now,
+        "estimatedWattsNow": usage.watts_now,
         "energyKWhTotal": _rounded(usage.kwh_total),
         **{_PERIOD_JSON_KEYS[period]: _figures_json(figures) for period, figures in usage.periods.items()},
     }

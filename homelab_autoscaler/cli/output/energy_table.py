@@ -9,7 +9,6 @@ from rich.console import Group as Stack
 from rich.table import Table
 from rich.text import Text
 
-from homelab_api.v2alpha1.energy import EnergySource
 from homelab_autoscaler.views.energy import EnergyPeriod
 
 if TYPE_CHECKING:
@@ -82,7 +81,7 @@ def _figure_cells(figures: Figures, *, currency_in_cells: bool) -> tuple[str, ..
         _format_number(figures.on_hours, digits=2),
         _format_number(figures.unknown_hours, digits=2) if figures.unknown_hours else "",
         ("≥" if figures.partial else "") + _format_number(figures.kwh, digits=3),
-        "estimated" if figures.source == EnergySource.DECLARED else figures.source or _UNKNOWN,
+        figures.source or _UNKNOWN,
         _format_number(figures.cost, digits=2, unit=currency),
         _format_number(figures.saved_kwh, digits=3),
         _format_number(figures.saved_cost, digits=2, unit=currency),

@@ -203,7 +203,11 @@ def _hand_over(
     if not owning_claim.committed:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     was_reclaimed = claim.status.reason is Reason.EMERGENCY_RECLAIM  # That leaves no pending shutdown.
-    if not was_reclaimed and snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
+    if (
+        not was_reclaimed
+        and snapshot.claim_needs_shutdown(claim)
+        and not owning_claim.status.inherited_pending_shutdown
+    ):
         deps.claim_status.inherit_pending_shutdown(owning_claim)
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
 

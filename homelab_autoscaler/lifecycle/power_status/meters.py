@@ -26,9 +26,9 @@ def record_meter_verdict(client: Client, slot: Node, result: PowerResult, ended_
         ConflictError: The slot changed since it was read.
     """
     record = slot.status.meters or MeterRecord()
-    is_after_reset = record.withdrawn_at is None or ended_at > record.withdrawn_at
+    is_after_reset = record.reset_at is None or ended_at > record.reset_at
     if result.meter_unreliable and (record.verified or is_after_reset):
-        updated = MeterRecord(verified=[], withdrawn_at=ended_at if is_after_reset else record.withdrawn_at)
+        updated = MeterRecord(verified=[], reset_at=ended_at if is_after_reset else record.reset_at)
     elif result.verified_meters and is_after_reset:
         updated = MeterRecord(verified=sorted(meter_ids(slot) & {*record.verified, *result.verified_meters}))
     else:

@@ -99,7 +99,7 @@ class Metering:
         """
         if not slot.spec.may_have_meter or slot.status.energy is None:
             return None
-        open_interval = slot.status.energy.without_days().open
+        open_interval = slot.status.energy.without_days().open_interval
         jobs_by_end: dict[datetime, Job] = {}
         for job in jobs:
             ended_at = job_ended_at(job) if job.succeeded and job_type(job) == expected_type else None

@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import Severity, new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
+from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.phase import ClaimKind, RuleName, matching_rule
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Sequence
 
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 _SETTLED_RULES: Final = frozenset(
     {RuleName.READY, RuleName.READY_UNUSABLE, RuleName.UNCLAIMED_OFF, RuleName.RELEASED_OFF, RuleName.ENDED_OFF}
 )
+_WAITS: Final = (SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.DRAIN_BLOCKED, SlotCondition.STARTUP_PAUSED)
 _STATE_UNCERTAIN: Final = frozenset(
     {
         SlotCondition.UNKNOWN_GROUP,
@@ -53,32 +55,29 @@ def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
     return matching_rule(snapshot.decision_input()).name in _SETTLED_RULES
 
 
-def ready_condition(snapshot: SlotSnapshot, conditions: Iterable[Condition]) -> Condition:
-    """Return the slot's Ready condition, given its other conditions."""
+def ready_condition(snapshot: SlotSnapshot, conditions: Sequence[Condition]) -> Condition:
+    """Return the slot's Ready condition, given its other conditions. `kubectl get slots` shows its message."""
     is_as_intended = is_in_intended_state(snapshot)
     problems = [entry for entry in conditions if SlotCondition.severity(entry) is Severity.PROBLEM]
     # A missing reclaim agent never explains why a machine is not in its intended state.
     problems = [entry for entry in problems if entry.type != SlotCondition.AGENT_NOT_READY]
+    if cause := next((entry for entry in problems if not is_as_intended or entry.type in _STATE_UNCERTAIN), None):
+        return new_condition(SlotCondition.READY, False, cause.type, cause.message)
+    waits = (entry.message for entry in conditions if entry.type in _WAITS and entry.status == "True")
+    message = next(waits, "") or _describe_request(snapshot)
     if is_as_intended:
-        problems = [entry for entry in problems if entry.type in _STATE_UNCERTAIN]
-    if problems:
-        return new_condition(SlotCondition.READY, False, problems[0].type, problems[0].message)
-    if is_as_intended:
-        return new_condition(SlotCondition.READY, True, "InIntendedState", _describe_intended_state(snapshot))
-    claim_kind = snapshot.decision_input().claim_kind
-    if claim_kind is ClaimKind.READY:
-        message = f"The machine is requested, but node {snapshot.node_name} is not Ready. Check the machine."
+        message += f"; see the condition {problems[0].type}" if problems else ""
+        return new_condition(SlotCondition.READY, True, "InIntendedState", message)
+    if snapshot.decision_input().claim_kind is ClaimKind.READY:
+        message += f", but node {snapshot.node_name} is not Ready. Check the machine"
         return new_condition(SlotCondition.READY, False, "NodeNotReady", message)
-    if claim_kind in {ClaimKind.PENDING, ClaimKind.BOOTING}:
-        return new_condition(SlotCondition.READY, False, "Progressing", "The machine is requested and not ready yet.")
-    return new_condition(SlotCondition.READY, False, "Progressing", "The machine is not requested and not off yet.")
+    return new_condition(SlotCondition.READY, False, "Progressing", message)
 
 
-def _describe_intended_state(snapshot: SlotSnapshot) -> str:
+def _describe_request(snapshot: SlotSnapshot) -> str:
     if snapshot.is_reclaimed:
-        return "The machine's owner has reclaimed it."
-    if snapshot.freeze is not None:
-        return "A freeze or dry run keeps the machine as it is."
-    if snapshot.power is PowerState.ON:
-        return "The machine is on, as requested."
-    return "The machine is off, because nothing requests it."
+        return "reclaimed by its owner"
+    claim = snapshot.owning_claim
+    if claim is not None and claim.wants_machine:
+        return f"requested by {describe_requester(claim)}"
+    return "not available during the power cut" if snapshot.is_shed else "not requested"

@@ -110,7 +110,7 @@ class SlotStatusWriter:
         fields = fields or expire_history(status, snapshot.now, self._settings)
         displayed = display_status(snapshot, conditions, self._settings)
         fields |= record_health(status, displayed, snapshot.power)
-        return fields | record_display_status(status, displayed, snapshot.now, inputs.claim, reason, self._settings)
+        return fields | record_display_status(status, displayed, snapshot.now, self._settings)
 
     def _write(self, snapshot: SlotSnapshot, fields: JsonObject, conditions: list[Condition]) -> bool:
         """Patch the status with `fields` and the changed conditions, if there is anything. False on a conflict."""

@@ -271,7 +271,7 @@ def misleading_reasons(cluster: VirtualCluster, machine: str) -> set[str]:
 def miscounted_attempts(cluster: VirtualCluster, machine: str) -> list[str]:
     """Return the operations that have more attempts counted than commands sent, ignoring adoptions."""
     last, commands = cluster.slot(machine).status.last_claim, job_commands(cluster, machine)
-    failed = last is not None and last.streak_at is not None and last.call is not Call.ADOPT
+    failed = last is not None and last.last_failure_at is not None and last.call is not Call.ADOPT
     boots = last.attempt if failed else 0
     shutdowns = max((claim.status.shutdown_attempts for claim in cluster.claims()), default=0)
     miscounted = []

@@ -74,7 +74,7 @@ def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(clus
     ended = cluster.refetch(claim)
     assert ended.status.reason == "DeadlineExceeded"
     assert DENIAL_RESPONSES["policy"].message in ended.status.message
-    assert cluster.slot().status.last_claim.streak_at is None
+    assert cluster.slot().status.last_claim.last_failure_at is None
 
 
 @pytest.mark.exhaustive

@@ -80,7 +80,7 @@ def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdo
     assert POLICY in ended.status.message
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
     cluster.run(400)
-    assert cluster.slot().status.last_claim.streak_at is None
+    assert cluster.slot().status.last_claim.last_failure_at is None
     assert cluster.jobs() == []
     assert reported_denial(cluster.slot()) == "", "no pod is needed any more"
     assert job_commands(cluster) == []

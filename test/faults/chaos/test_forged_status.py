@@ -31,7 +31,7 @@ FORGED_CLAIM_STATUSES = [
         "ready",
         {"shutdownAttempts": 99, "lastShutdownAttemptAt": "2031-01-01T00:00:00Z", "shutdownJobName": "m-shutdown-9"},
     ),
-    ("booting", {"inheritedDebt": True}),
+    ("booting", {"inheritedPendingShutdown": True}),
     ("ready", {"conditions": [{"type": "MachineObservedOff", "status": "True", "reason": "ConfirmedOff"}]}),
 ]
 
@@ -76,13 +76,16 @@ def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(clus
         ("booting", {"lastClaim": None}),
         ("ready", {"conditions": [{"type": "PowerUnknown", "status": "True", "reason": "ShutdownNotConfirmed"}]}),
         ("booting", {"recentActivations": ["2031-01-01T00:00:00Z"] * 512, "activationsTotal": 7}),
-        ("ready", {"energy": {"open": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}}),
+        (
+            "ready",
+            {"energy": {"openInterval": {"from": "0001-01-02T00:00:00Z", "watts": 2**62}, "totalJoules": 2**63 - 1}},
+        ),
         (
             "ready",
             {
                 "energy": {
-                    "open": {"from": "9999-12-31T23:59:59Z", "source": None},
-                    "days": [{"date": "not a date", "onSeconds": 1, "joules": 1, "measured": True}],
+                    "openInterval": {"from": "9999-12-31T23:59:59Z", "source": None},
+                    "days": [{"date": "not a date", "onSeconds": 1, "joules": 1}],
                 }
             },
         ),

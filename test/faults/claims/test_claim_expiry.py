@@ -37,7 +37,7 @@ def assert_completes(cluster, commands, reason="Expired"):
     last = cluster.slot().status.last_claim
     assert last.phase == "completed"
     assert last.reason == reason
-    assert last.streak_at is None
+    assert last.last_failure_at is None
     assert "ClaimFailed" not in cluster.reasons()
 
 

@@ -209,9 +209,9 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
     new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.reason(old) == "Superseded")
     cluster.until("committed", lambda: cluster.refetch(new).committed, within=900)
-    assert cluster.refetch(old).committed or cluster.refetch(new).status.inherited_debt
+    assert cluster.refetch(old).committed or cluster.refetch(new).status.inherited_pending_shutdown
     cluster.until("finalizer removed", lambda: not cluster.refetch(old).committed, within=120)
-    assert cluster.refetch(new).status.inherited_debt
+    assert cluster.refetch(new).status.inherited_pending_shutdown
     assert "ClaimSuperseded" in cluster.reasons(old.name)
     cluster.run(1800)
     assert cluster.phase(old) == "failed", "a superseded claim stays failed"

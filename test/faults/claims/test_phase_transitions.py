@@ -333,7 +333,7 @@ def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
     cluster.until("failed", lambda: cluster.phase(first) == "failed")
     cluster.until("off", lambda: is_off_and_idle(cluster))
     failed = cluster.slot().status.last_claim
-    assert failed.streak_at is not None
+    assert failed.last_failure_at is not None
     assert (failed.phase, failed.reason) == ("failed", "StartupJobFailed")
     assert failed.deadline_at == first.spec.deadline_at
     assert failed.finished_at == cluster.refetch(first).status.finished_at
@@ -345,7 +345,7 @@ def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
     assert completed.uid == second.uid
     assert completed.attempt == 2
     assert completed.reached_ready
-    assert completed.streak_at is None
+    assert completed.last_failure_at is None
     assert completed.deadline_at is None, "a ready claim has no deadline"
     assert cluster.refetch(cluster.claim_and_wait_until_ready()).status.attempt == 1
 

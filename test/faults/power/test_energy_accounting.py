@@ -94,7 +94,7 @@ def run_power_cycle(cluster, each_step=lambda: None):
         (METERED_SLOT, (500, 501), 3600),
         (METERED_SLOT, (500, None), None),
     ],
-    ids=["declared", "metered", "no last reading"],
+    ids=["estimated", "metered", "no last reading"],
 )
 @pytest.mark.matrix
 def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decrease(
@@ -115,17 +115,17 @@ def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decreas
     joules = measured_joules or on * 100
     used = energy(cluster).periods[EnergyPeriod.MONTH]
     assert used.kwh * JOULES_PER_KWH == pytest.approx(joules + saved * 4)
-    assert (used.source, used.cost) == ("mixed" if measured_joules else "declared", pytest.approx(used.kwh * 0.36))
+    assert (used.source, used.cost) == ("mixed" if measured_joules else "estimated", pytest.approx(used.kwh * 0.36))
     claim_energy = cluster.slot().status.last_claim.energy
     assert claim_energy.on_seconds == on
     assert claim_energy.joules == joules
-    assert claim_energy.source == ("measured" if measured_joules else "declared")
+    assert claim_energy.source == ("measured" if measured_joules else "estimated")
 
     for name in (name for name in samples[-1] if "total" in name):
         assert [row[name] for row in samples] == sorted(row[name] for row in samples), name
     last = scrape(cluster)
     assert last["on_seconds_total"] == on
-    assert last["power_watts declared"] == 4
+    assert last["power_watts estimated"] == 4
     assert last.get("energy_joules_total measured", 0) == (measured_joules or 0)
     assert last["cost_total EUR"] == pytest.approx(used.cost, abs=1e-5)
     changes = [
@@ -262,7 +262,7 @@ def test_operator_downtime_is_recorded_if_it_covers_two_minutes_of_pool_lifetime
         cluster.run(group_age)
     cluster.start(vacant_since=stopped_at)
     cluster.run(1)
-    absences = cluster.get(Group, "new" if group_age else "pool").status.manager_away or []
+    absences = cluster.get(Group, "new" if group_age else "pool").status.manager_outages or []
     assert [(entry.until - entry.start).total_seconds() for entry in absences] == [downtime] * recorded
 
 

@@ -53,7 +53,7 @@ def test_retry_does_not_trust_a_meter_that_the_failed_job_found_unreliable(clust
     cluster.set_power_script("off", "m", commands_sent=0, code=14, result=result)
     hook = RequestHook(
         cluster,
-        lambda _method, _target, body: b'"withdrawnAt"' in (body or b""),
+        lambda _method, _target, body: b'"resetAt"' in (body or b""),
         before=crashes_before_write,
         kills_operator=True,
     )

@@ -174,7 +174,7 @@ class TestClaimBlockedByLock:
             last = cluster.slot().status.last_claim
             assert last.reason == "SlotLocked"
             assert last.attempt == 0
-            assert last.streak_at is None
+            assert last.last_failure_at is None
         assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED) is None
         assert cluster.commands() == []
 
@@ -190,7 +190,7 @@ class TestClaimBlockedByLock:
         assert "firmware-flow/0" in cluster.refetch(claim).status.message
         cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1800)
         assert cluster.commands() == ["on", "off"]
-        assert cluster.slot().status.last_claim.streak_at is None
+        assert cluster.slot().status.last_claim.last_failure_at is None
 
     @pytest.mark.exhaustive
     def test_boot_failure_after_brief_lock_counts_as_failed_boot(self, cluster):
@@ -203,7 +203,7 @@ class TestClaimBlockedByLock:
         cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
         assert cluster.reason(claim) == "ReadinessGateTimeout"
         cluster.run(1)
-        assert cluster.slot().status.last_claim.streak_at is not None
+        assert cluster.slot().status.last_claim.last_failure_at is not None
 
 
 class TestShutdownBlockedByLock:

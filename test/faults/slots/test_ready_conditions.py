@@ -6,7 +6,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Group, NodeReclaim
+from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.requirement("CLAIM-240", "SCHEDULE-38")
@@ -66,6 +66,7 @@ def test_slot_is_ready_again_once_machine_is_off_after_failed_boot(cluster):
     assert state(cluster.slot()) == "False JobFailed"
     cluster.run(600)
     assert cluster.condition(cluster.slot(), "JobFailed")
+    assert cluster.condition(cluster.slot(), "Ready").message == "not requested; see the condition JobFailed"
     assert state(cluster.slot()) == "True InIntendedState"
 
 
@@ -114,3 +115,20 @@ def test_new_objects_do_not_count_as_ready_before_operator_has_seen_them(cluster
     claim = cluster.create_claim()
     objects = (cluster.get(Group, "new"), cluster.slot(), cluster.scheduled_machine(), cluster.refetch(claim))
     assert [obj.status.observed_generation for obj in objects] == [-1] * 4
+
+
+def test_ready_message_names_the_requester_or_the_wait(cluster):
+    def message():
+        return next(entry.message for entry in cluster.slot().status.conditions if entry.type == "Ready")
+
+    cluster.add_machine()
+    cluster.run(1)
+    assert message() == "not requested"
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.run(1)
+    assert message() == "requested by Cluster Autoscaler"
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "true"})
+    cluster.run(1)
+    cluster.client.delete(NodeClaim, claim.name, claim.namespace)
+    cluster.run(5)
+    assert message() == cluster.condition(cluster.slot(), "Waiting").message

@@ -146,7 +146,7 @@ def test_slot_keeps_history_after_claim_and_jobs_are_deleted(cluster):
         "draining",
         "off",
     ]
-    assert [entry.claim for entry in status.recent_transitions] == ["", *[claim.name] * 5]
+    assert [entry.claim for entry in status.recent_transitions] == [None, *[claim.name] * 5]
     times = [entry.at for entry in status.recent_transitions]
     assert times == sorted(times)
     assert (status.previous_phase, status.last_transition_time) == ("draining", times[-1])

@@ -42,6 +42,7 @@ def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
                 "phase": "booting",
                 "powerState": "off",
                 "conditions": [
+                    {**TRANSITION_TIME, "type": "Ready", "status": "False", "reason": "Progressing", "message": "why"},
                     {
                         **TRANSITION_TIME,
                         "type": "Usable",
@@ -80,7 +81,8 @@ def test_slot_columns_show_phase_pool_claim_and_last_claim(table):
         "Usable": "no network",
         "Node": "node-1",
         "Last-Claim": "w1-00000000",
-        "Reason": "MachineGone",
+        "Last-Reason": "MachineGone",
+        "Reason": "why",
     }
 
 

@@ -114,7 +114,7 @@ CLAIM_ENERGY = {"onSeconds": 60, "joules": 3600, "source": "measured"}
 ENERGY_COUNTERS = {"onSeconds": 60, "measuredJoules": 3600, "savedJoules": 5}
 ENERGY_RECORD = {
     "since": TIMESTAMP,
-    "open": {
+    "openInterval": {
         "from": TIMESTAMP,
         "state": "on",
         "watts": 60,
@@ -127,15 +127,14 @@ ENERGY_RECORD = {
         {
             "date": "2026-03-29",
             "joules": 3600,
-            "measured": True,
             "unknownSeconds": 1,
-            "unratedSeconds": 2,
+            "unknownWattsSeconds": 2,
             **ENERGY_COUNTERS,
         }
     ],
     "totalJoules": 3600,
     "lastSession": {"from": TIMESTAMP, "until": TIMESTAMP, "watts": 60, "measuredJoules": 3600},
-    "counters": {"since": TIMESTAMP, "declaredJoules": 1, "costMicros": 320, **ENERGY_COUNTERS},
+    "counters": {"since": TIMESTAMP, "estimatedJoules": 1, "costMicros": 320, **ENERGY_COUNTERS},
 }
 
 FULL_OBJECTS = [
@@ -188,7 +187,7 @@ FULL_OBJECTS = [
         status=GroupStatus(
             wake_on_demand={"namespaces": ["default"], "priorityCutoff": -10, "unservedPods": 1},
             ups={"state": "OnBattery", "since": TIMESTAMP, "charge": 80, "unreachableSince": TIMESTAMP},
-            manager_away=[{"from": TIMESTAMP, "until": TIMESTAMP}],
+            manager_outages=[{"from": TIMESTAMP, "until": TIMESTAMP}],
             slots=3,
             on=1,
             off=2,
@@ -238,22 +237,20 @@ FULL_OBJECTS = [
                 shutdown_attempts=1,
                 last_shutdown_attempt_at=TIMESTAMP,
                 reached_ready=True,
-                streak_at=TIMESTAMP,
+                last_failure_at=TIMESTAMP,
                 energy=CLAIM_ENERGY,
             ),
             last_transition_time=TIMESTAMP,
             previous_phase=SlotPhase.READY,
             display_status=DisplayStatus.DRAINING,
             display_status_since=TIMESTAMP,
-            display_status_history=[
-                DisplayStatusChange(at=TIMESTAMP, to=DisplayStatus.DRAINING, claim="c", reason="r")
-            ],
+            display_status_history=[DisplayStatusChange(at=TIMESTAMP, to=DisplayStatus.DRAINING)],
             recent_transitions=[
                 SlotTransition(at=TIMESTAMP, from_phase=SlotPhase.READY, to=SlotPhase.DRAINING, claim="c", reason="r")
             ],
             recent_activations=[TIMESTAMP],
             energy=ENERGY_RECORD,
-            meters={"verified": ["0123456789ab"], "withdrawnAt": TIMESTAMP},
+            meters={"verified": ["0123456789ab"], "resetAt": TIMESTAMP},
             activations_total=7,
             activations_last24_h=1,
             health="healthy",
@@ -291,7 +288,7 @@ FULL_OBJECTS = [
             message="Job w1-startup",
             attempt=2,
             node_name="node-1.lan",
-            inherited_debt=True,
+            inherited_pending_shutdown=True,
             job_name="w1-startup",
             shutdown_attempts=1,
             last_shutdown_attempt_at=TIMESTAMP,

@@ -33,11 +33,16 @@ def run_energy(api, collection_path, control_plane, namespace):
         api.create(collection_path(slot), slot.to_json())
     usage = {"onSeconds": 2 * 3600, "joules": KWH_IN_JOULES}
     days = [
-        {"date": f"{now - timedelta(days=days_ago):%F}", "measured": True, "measuredJoules": KWH_IN_JOULES, **usage}
+        {"date": f"{now - timedelta(days=days_ago):%F}", "measuredJoules": KWH_IN_JOULES, **usage}
         for days_ago in (40, 20, 3)
     ]
-    open_interval = {"from": (now - timedelta(days=2)).isoformat(), "state": "unknown", "source": "declared"}
-    energy = {"since": "2020-01-01T00:00:00Z", "open": open_interval, "days": days, "totalJoules": 3 * KWH_IN_JOULES}
+    open_interval = {"from": (now - timedelta(days=2)).isoformat(), "state": "unknown", "source": "estimated"}
+    energy = {
+        "since": "2020-01-01T00:00:00Z",
+        "openInterval": open_interval,
+        "days": days,
+        "totalJoules": 3 * KWH_IN_JOULES,
+    }
     last_claim = {"name": "gone", "phase": "completed", "energy": {**usage, "source": "measured"}}
     api.patch(f"{collection_path(Node)}/old/status", {"status": {"energy": energy, "lastClaim": last_claim}})
 

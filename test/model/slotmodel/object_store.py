@@ -307,7 +307,7 @@ def _normalize_slot(body):
             for key, value in status["lastClaim"].items()
             if key not in ("deadlineAt", "requestedAt", "energy", "shutdownAttempts", "lastShutdownAttemptAt")
         }
-        kept["lastClaim"] = _by_window(_capped(last, finishedAt=6, streakAt=6), "scaledDownAt")
+        kept["lastClaim"] = _by_window(_capped(last, finishedAt=6, lastFailureAt=6), "scaledDownAt")
     metadata = body["metadata"]
     annotations = _capped(metadata.get("annotations", {}), **{names.ANNOTATION_LOCK_TIMESTAMP: 3})
     record = annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)

@@ -13,27 +13,28 @@ from homelab_autoscaler.settings import Settings
 SETTINGS = Settings()
 
 
-def last_claim_summary(make, attempt, streak_at=None, **fields):
-    """Return a failed last claim. `streak_at` is when a boot last failed, or None if no failures are counted."""
+def last_claim_summary(make, attempt, last_failure_at=None, **fields):
+    """Return a failed last claim. `last_failure_at` is when a boot last failed, or None if no failures are counted."""
     return LastClaim(
         name="old",
         uid="u",
         phase="failed",
         attempt=attempt,
-        streak_at=None if streak_at is None else make.at(streak_at),
+        last_failure_at=None if last_failure_at is None else make.at(last_failure_at),
         **fields,
     )
 
 
 @pytest.mark.requirement("CLAIM-128", "STATE-88")
 @pytest.mark.parametrize(
-    ("attempt", "streak_at", "expected"),
+    ("attempt", "last_failure_at", "expected"),
     [(1, -60, 2), (2, -60, 3), (3, -60, 4), (1, None, 1), (2, None, 1), (7, None, 1), (3, -1801, 1), (2, -90000, 3)],
 )
-def test_attempt_increments_until_streak_ends_or_cooldown_passes(make, attempt, streak_at, expected):
+def test_attempt_increments_until_streak_ends_or_cooldown_passes(make, attempt, last_failure_at, expected):
     """The cooldown of 1800 s resets the count only after the third attempt."""
     assert (
-        next_attempt(last_claim_summary(make, attempt, streak_at), Call.INCREASE_SIZE, make.now, SETTINGS) == expected
+        next_attempt(last_claim_summary(make, attempt, last_failure_at), Call.INCREASE_SIZE, make.now, SETTINGS)
+        == expected
     )
 
 
@@ -68,7 +69,7 @@ def test_startup_failure_extends_streak(make, reason):
     power_request = {"powerRequestedAt": make.at(-600).isoformat()}
     claim = make.claim(phase="failed", reason=reason, attempt=2, finishedAt=make.at(0).isoformat(), **power_request)
     summary = summarize_claim(claim, last_claim_summary(make, 1, -900))
-    assert (summary.attempt, summary.streak_at) == (2, make.at(0))
+    assert (summary.attempt, summary.last_failure_at) == (2, make.at(0))
 
 
 @pytest.mark.parametrize(("reason", "counts"), [("DeadlineExceeded", False), ("StartupJobFailed", True)])
@@ -83,7 +84,7 @@ def test_missed_deadline_does_not_count_just_after_machine_was_returned(make, re
 def test_missed_deadline_before_power_request_does_not_count(make):
     claim = make.claim(phase="failed", reason=Reason.DEADLINE_EXCEEDED, attempt=2, finishedAt=make.at(0).isoformat())
     summary = summarize_claim(claim, last_claim_summary(make, 1, -900))
-    assert (summary.attempt, summary.streak_at) == (1, make.at(-900))
+    assert (summary.attempt, summary.last_failure_at) == (1, make.at(-900))
 
 
 @pytest.mark.requirement("CLAIM-133", "STATE-90")
@@ -93,7 +94,7 @@ def test_missed_deadline_before_power_request_does_not_count(make):
 def test_failure_unrelated_to_machine_leaves_streak_unchanged(make, reason):
     claim = make.claim(phase="failed", reason=reason, attempt=9, finishedAt=make.at(0).isoformat())
     summary = summarize_claim(claim, last_claim_summary(make, 2, -900))
-    assert (summary.attempt, summary.streak_at) == (2, make.at(-900))
+    assert (summary.attempt, summary.last_failure_at) == (2, make.at(-900))
 
 
 @pytest.mark.requirement("CLAIM-132", "STATE-90")
@@ -101,7 +102,7 @@ def test_completion_without_ready_does_not_reset_attempts(make):
     claim = make.claim(phase="completed", reason="NodeDeleted", attempt=3, finishedAt=make.at(0).isoformat())
     summary = summarize_claim(claim, last_claim_summary(make, 2, -900))
     assert summary.attempt == 2
-    assert summary.streak_at == make.at(-900)
+    assert summary.last_failure_at == make.at(-900)
     assert summary.reached_ready is False
 
 
@@ -118,7 +119,7 @@ def test_reaching_ready_resets_streak_regardless_of_final_phase(make, phase, rea
         phase=phase, reason=reason, attempt=3, readyAt=make.at(-300).isoformat(), finishedAt=make.at(0).isoformat()
     )
     summary = summarize_claim(claim, last_claim_summary(make, 2, -900))
-    assert summary.streak_at is None
+    assert summary.last_failure_at is None
     assert summary.reached_ready is True
     assert next_attempt(summary, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
 

@@ -59,10 +59,11 @@ def test_day_length_follows_daylight_saving_time(zone_name, date, hours):
     ends = datetime.fromisoformat(f"{date}T23:59:59").replace(tzinfo=load_zone(zone_name)).astimezone(UTC)
     on = record_state(new_slot(idle=100), EnergyState.ON, ends - 2 * DAY, zone_name, startup_joules=0)
     today = slot_energy(on, pool(timeZone=zone_name), ends).periods[EnergyPeriod.TODAY]
-    assert (round(today.on_hours * 3600), today.source) == (hours * 3600 - 1, "declared")
+    assert (round(today.on_hours * 3600), today.source) == (hours * 3600 - 1, "estimated")
     assert slot_energy(on, pool(timeZone=zone_name), ends + timedelta(seconds=1)).periods[EnergyPeriod.TODAY].kwh == 0
     written = recorded_days(record_state(on, EnergyState.OFF, ends + DAY, zone_name, shutdown_joules=1_000_003))
-    assert [(day["onSeconds"], day["measured"]) for day in written if day["date"] == date] == [(hours * 3600, True)]
+    (day,) = (day for day in written if day["date"] == date)
+    assert (day["onSeconds"], day["measuredJoules"]) == (hours * 3600, day["joules"])
     assert sum(day["joules"] for day in written) == 1_000_003
 
 
@@ -98,12 +99,12 @@ def test_boot_counts_from_job_unsuspend_if_known(unsuspended_at, hours):
     [
         (20, 22, 2, "measured"),
         (20, 2, 2, "measured"),
-        (20, 19.99, 1, "declared"),
-        (0, 900, 1, "declared"),
-        (2000, 900, 1, "declared"),
-        (0, 0, 1, "declared"),
-        (20, 20, 1, "declared"),
-        (20, 0, 1, "declared"),
+        (20, 19.99, 1, "estimated"),
+        (0, 900, 1, "estimated"),
+        (2000, 900, 1, "estimated"),
+        (0, 0, 1, "estimated"),
+        (20, 20, 1, "estimated"),
+        (20, 0, 1, "estimated"),
     ],
     ids=["increased", "reset", "small drop", "false zero", "another plug", "no meter", "stuck", "stuck at zero"],
 )
@@ -201,7 +202,7 @@ def test_estimated_watts_give_consumption_and_saving_per_state(watts, on, off):
     ("interval", "expected"),
     [
         (EnergyInterval(100, 200, EnergyState.ON, 10), EnergyTotals(80, 800)),
-        (EnergyInterval(100, 200, EnergyState.ON), EnergyTotals(80, unrated_seconds=80)),
+        (EnergyInterval(100, 200, EnergyState.ON), EnergyTotals(80, unknown_watts_seconds=80)),
         (EnergyInterval(100, 200, EnergyState.OFF, 2, 8), EnergyTotals(joules=160, saved_joules=640)),
         (EnergyInterval(100, 200, EnergyState.OFF), EnergyTotals()),
         (EnergyInterval(100, 200, EnergyState.UNKNOWN), EnergyTotals(unknown_seconds=80)),
@@ -245,9 +246,9 @@ def test_meter_readings_are_rejected_after_a_small_drop_or_above_25_kw(first, la
 @pytest.mark.parametrize(
     ("watts", "status", "meter", "expected"),
     [
-        ({"idle": 10}, {"startedAt": at(20)}, None, (80, 800, "declared")),
+        ({"idle": 10}, {"startedAt": at(20)}, None, (80, 800, "estimated")),
         ({"idle": 10}, {"startedAt": at(20)}, 500, (80, 400, "measured")),
-        ({"idle": 10}, {"startedAt": at(20), "jobName": "j", "powerRequestedAt": at(40)}, None, (60, 600, "declared")),
+        ({"idle": 10}, {"startedAt": at(20), "jobName": "j", "powerRequestedAt": at(40)}, None, (60, 600, "estimated")),
         ({"idle": 10}, {"startedAt": at(20), "jobName": "j"}, None, None),
         ({"idle": 10}, {"startedAt": at(100)}, None, (0, None, None)),
         ({}, {"startedAt": at(20)}, None, (80, None, None)),
@@ -268,7 +269,7 @@ def test_counters_add_up_at_the_opening_price_and_restart_with_a_new_leader():
     def counters(slot):
         """Return (seconds on, measured joules, estimated joules, saved joules, cost in millionths)."""
         found = slot.status.energy.without_days().counters
-        return found.on_seconds, found.measured_joules, found.declared_joules, found.saved_joules, found.cost_micros
+        return found.on_seconds, found.measured_joules, found.estimated_joules, found.saved_joules, found.cost_micros
 
     cheap, expensive = (Tariff(price_per_kwh=price, currency="EUR") for price in ("0.36", "3.6"))
     slot = record_state(new_slot(idle=100, standby=10), EnergyState.OFF, NOON, tariff=cheap)
@@ -293,21 +294,23 @@ def test_session_starts_at_job_unsuspend_unless_job_belongs_to_earlier_boot(unsu
     off = record_state(record_state(new_slot(idle=10), EnergyState.ON, NOON), EnergyState.OFF, at(100))
     assert record_state(
         off, EnergyState.ON, at(300), unsuspended_at=unsuspended_at
-    ).status.energy.without_days().open.start == at(start)
+    ).status.energy.without_days().open_interval.start == at(start)
 
 
 @pytest.mark.parametrize(
     ("observed", "source"),
     [
         ({"running": False}, None),
-        ({"running": False, "unsuspended_at": NOON}, "declared"),
+        ({"running": False, "unsuspended_at": NOON}, "estimated"),
         ({"reading_due": True}, None),
         ({"startup_joules": 0}, "measured"),
     ],
 )
 def test_energy_source_stays_unset_until_the_boot_starts_and_the_meter_is_read(observed, source):
     assert (
-        record_state(new_slot(idle=10), EnergyState.ON, NOON, **observed).status.energy.without_days().open.source
+        record_state(new_slot(idle=10), EnergyState.ON, NOON, **observed)
+        .status.energy.without_days()
+        .open_interval.source
         == source
     )
 
@@ -319,9 +322,7 @@ def test_time_without_a_leader_is_recorded_as_unknown():
         at(100),
         outages=[ManagerOutage(start=at(10), until=at(40))],
     )
-    assert recorded_days(off) == [
-        {"date": "2026-03-04", "onSeconds": 70, "joules": 700, "measured": False, "unknownSeconds": 30}
-    ]
+    assert recorded_days(off) == [{"date": "2026-03-04", "onSeconds": 70, "joules": 700, "unknownSeconds": 30}]
 
 
 def test_day_that_is_in_the_future_after_a_time_zone_change_is_added_to_today():

@@ -61,8 +61,13 @@ def test_keep_on_shows_a_failed_claim_only_if_it_is_renewed():
 
 def test_energy_is_the_same_after_a_restart_and_decreases_only_with_a_new_slot():
     def slot(joules, state="on", version="1", uid="first"):
-        interval = {"from": timestamp_at(0), "state": state, "watts": 100 if state == "on" else 0, "source": "declared"}
-        energy = {"since": timestamp_at(0), "open": interval, "totalJoules": joules}
+        interval = {
+            "from": timestamp_at(0),
+            "state": state,
+            "watts": 100 if state == "on" else 0,
+            "source": "estimated",
+        }
+        energy = {"since": timestamp_at(0), "openInterval": interval, "totalJoules": joules}
         metadata = {"uid": uid, "resourceVersion": version}
         return Builders.slot(spec={"watts": {"idle": 100}}, status={"energy": energy}, metadata=metadata)
 

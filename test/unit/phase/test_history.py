@@ -42,7 +42,7 @@ def test_phase_change_is_recorded_with_previous_phase():
         "previousPhase": "off",
         "lastTransitionTime": "2026-03-04T12:01:00Z",
         "recentTransitions": [
-            {"at": "2026-03-04T12:00:00Z", "to": "off", "claim": "", "reason": ""},
+            {"at": "2026-03-04T12:00:00Z", "to": "off"},
             {
                 "at": "2026-03-04T12:01:00Z",
                 "from": "off",
@@ -213,7 +213,7 @@ def record_statuses(*changes):
     status = SlotStatus()
     for hours, shown in changes:
         at = NOON + timedelta(hours=hours)
-        status = patched(status, record_display_status(status, DisplayStatus(shown), at, None, "", SETTINGS))
+        status = patched(status, record_display_status(status, DisplayStatus(shown), at, SETTINGS))
     return status
 
 

@@ -154,7 +154,7 @@ def make_shutdown_pending(env, slot):
 
 
 def make_exhausted(env, slot):
-    last = {"name": "x", "uid": "x", "phase": "failed", "attempt": 3, "streakAt": "2026-03-04T11:59:00Z"}
+    last = {"name": "x", "uid": "x", "phase": "failed", "attempt": 3, "lastFailureAt": "2026-03-04T11:59:00Z"}
     env.store.change(slot, {"status": {"lastClaim": last}})
 
 

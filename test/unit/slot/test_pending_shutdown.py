@@ -70,7 +70,7 @@ def test_machine_gone_claim_needs_no_shutdown_without_heartbeat(make):
 
 
 def test_inherited_pending_shutdown_counts(make):
-    assert needs_shutdown(make.claim(phase="pending", inheritedDebt=True), [], appears_off=False)
+    assert needs_shutdown(make.claim(phase="pending", inheritedPendingShutdown=True), [], appears_off=False)
 
 
 def test_completed_claim_with_finalizer_needs_no_shutdown(make):

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -794,7 +794,7 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
-                managerAway:
+                managerOutages:
                   description: 'Recent periods when the operator was not running. The energy report counts them as unknown.'
                   items:
                     properties:
@@ -903,7 +903,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1213,7 +1213,7 @@ spec:
                       description: 'How `joules` was obtained.'
                       enum:
                         - measured
-                        - declared
+                        - estimated
                         - mixed
                       type: string
                   type: object
@@ -1222,7 +1222,7 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
-                inheritedDebt:
+                inheritedPendingShutdown:
                   description: 'An earlier claim may have powered the machine on, so this claim powers it off when it ends.'
                   type: boolean
                 jobName:
@@ -1313,7 +1313,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1497,7 +1497,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1525,10 +1525,6 @@ spec:
           jsonPath: '.status.displayStatus'
           name: Status
           type: string
-        - description: '`on` if the node is Ready, otherwise `off`.'
-          jsonPath: '.status.powerState'
-          name: Powerstate
-          type: string
         - description: 'Phase of the slot.'
           jsonPath: '.status.phase'
           name: Phase
@@ -1536,10 +1532,6 @@ spec:
         - description: 'The pool.'
           jsonPath: '.metadata.labels[''infra\.homecluster\.dev/group'',''group'']'
           name: Group
-          type: string
-        - description: 'The zone in `spec.nodeLabels`.'
-          jsonPath: '.spec.nodeLabels.topology\.kubernetes\.io/zone'
-          name: Zone
           type: string
         - description: 'The active claim for the machine.'
           jsonPath: '.status.claim'
@@ -1549,14 +1541,25 @@ spec:
           jsonPath: '.status.displayStatusSince'
           name: Since
           type: date
-        - description: 'Boots in the last 24 hours.'
-          jsonPath: '.status.activationsLast24H'
-          name: On24h
-          type: integer
         - description: 'Time since the object was created.'
           jsonPath: '.metadata.creationTimestamp'
           name: Age
           type: date
+        - description: '`on` while the node is Ready.'
+          jsonPath: '.status.powerState'
+          name: Powerstate
+          priority: 1
+          type: string
+        - description: 'The node''s zone.'
+          jsonPath: '.spec.nodeLabels.topology\.kubernetes\.io/zone'
+          name: Zone
+          priority: 1
+          type: string
+        - description: 'Boots in 24 hours.'
+          jsonPath: '.status.activationsLast24H'
+          name: On24h
+          priority: 1
+          type: integer
         - description: 'Observed state of the machine: On, OnNotReady, NoHeartbeat, Off, NoNode or Unknown.'
           jsonPath: '.status.conditions[?(@.type=="Observed")].reason'
           name: Observed
@@ -1579,8 +1582,12 @@ spec:
           type: string
         - description: 'Why that claim ended.'
           jsonPath: '.status.lastClaim.reason'
-          name: Reason
+          name: Last-Reason
           priority: 1
+          type: string
+        - description: 'Why the machine has its status.'
+          jsonPath: '.status.conditions[?(@.type=="Ready")].message'
+          name: Reason
           type: string
       name: v2alpha1
       schema:
@@ -6211,14 +6218,6 @@ spec:
                         format: date-time
                         maxLength: 64
                         type: string
-                      claim:
-                        description: 'The claim at that time.'
-                        maxLength: 253
-                        type: string
-                      reason:
-                        description: 'The reason that the claim reported at that time.'
-                        maxLength: 256
-                        type: string
                       to:
                         description: 'New display status.'
                         enum:
@@ -6259,7 +6258,7 @@ spec:
                           format: int64
                           minimum: 0
                           type: integer
-                        declaredJoules:
+                        estimatedJoules:
                           description: 'Energy estimated from `watts`.'
                           format: int64
                           minimum: 0
@@ -6301,9 +6300,6 @@ spec:
                             format: int64
                             minimum: 0
                             type: integer
-                          measured:
-                            description: 'Whether all of `joules` was measured by a meter.'
-                            type: boolean
                           measuredJoules:
                             description: 'The part of `joules` that was measured by a meter.'
                             format: int64
@@ -6324,7 +6320,7 @@ spec:
                             format: int64
                             minimum: 0
                             type: integer
-                          unratedSeconds:
+                          unknownWattsSeconds:
                             description: 'The part of `onSeconds` with neither a meter nor `watts.idle`. It is not included in `joules`.'
                             format: int64
                             minimum: 0
@@ -6333,7 +6329,6 @@ spec:
                           - date
                           - onSeconds
                           - joules
-                          - measured
                         type: object
                       maxItems: 31
                       type: array
@@ -6365,7 +6360,7 @@ spec:
                         - from
                         - until
                       type: object
-                    open:
+                    openInterval:
                       description: 'The interval since the last state change. It is not yet included in `days`.'
                       properties:
                         from:
@@ -6396,7 +6391,7 @@ spec:
                           description: 'How the interval will be accounted. Absent during startup until the Job has reported.'
                           enum:
                             - measured
-                            - declared
+                            - estimated
                             - mixed
                           type: string
                         state:
@@ -6421,13 +6416,13 @@ spec:
                       maxLength: 64
                       type: string
                     totalJoules:
-                      description: 'Energy since the start of the record, excluding `open`.'
+                      description: 'Energy since the start of the record, excluding `openInterval`.'
                       format: int64
                       minimum: 0
                       type: integer
                   required:
                     - since
-                    - open
+                    - openInterval
                   type: object
                 health:
                   description: '`healthy` if the node is Ready, `unknown` if `displayStatus` is Unknown, otherwise `offline`.'
@@ -6469,7 +6464,7 @@ spec:
                           description: 'How `joules` was obtained.'
                           enum:
                             - measured
-                            - declared
+                            - estimated
                             - mixed
                           type: string
                       type: object
@@ -6481,6 +6476,11 @@ spec:
                     group:
                       description: 'Pool that the claim was created for.'
                       maxLength: 253
+                      type: string
+                    lastFailureAt:
+                      description: 'When a startup last failed. Absent if no consecutive failures are counted.'
+                      format: date-time
+                      maxLength: 64
                       type: string
                     lastShutdownAttemptAt:
                       description: 'When the last of those attempts was made.'
@@ -6521,11 +6521,6 @@ spec:
                       description: 'Number of shutdown attempts when the claim ended.'
                       format: int64
                       type: integer
-                    streakAt:
-                      description: 'When the count of consecutive failed startups last increased.'
-                      format: date-time
-                      maxLength: 64
-                      type: string
                     uid:
                       description: 'UID of the claim.'
                       maxLength: 64
@@ -6549,6 +6544,11 @@ spec:
                 meters:
                   description: 'The power meters that a Job may trust before it removes power.'
                   properties:
+                    resetAt:
+                      description: 'When `verified` was last cleared, because a meter contradicted the state of the machine.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
                     verified:
                       description: 'For each meter that has read `idleBelowWatts` or more, a hash of its device''s settings.'
                       items:
@@ -6557,11 +6557,6 @@ spec:
                       maxItems: 8
                       type: array
                       x-kubernetes-list-type: atomic
-                    withdrawnAt:
-                      description: 'When `verified` was last cleared, because a meter contradicted the state of the machine.'
-                      format: date-time
-                      maxLength: 64
-                      type: string
                   type: object
                 observedGeneration:
                   description: 'Generation of the spec that this status describes.'
@@ -6666,7 +6661,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6914,7 +6909,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -8545,7 +8540,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '8'
+    homelab-autoscaler.dev/schema: '9'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

@@ -927,7 +927,7 @@ data:
           "id": 21,
           "type": "stat",
           "title": "Energy",
-          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is declared (estimated from spec.watts) or measured (read from a meter at shutdown).",
+          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is estimated (from spec.watts) or measured (read from a meter at shutdown).",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1110,7 +1110,7 @@ data:
           "id": 25,
           "type": "bargauge",
           "title": "Top 10 by energy",
-          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is declared (estimated from spec.watts) or measured (read from a meter at shutdown).",
+          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is estimated (from spec.watts) or measured (read from a meter at shutdown).",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"

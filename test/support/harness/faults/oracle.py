@@ -38,7 +38,7 @@ _IGNORED_PATHS = tuple(
         r"group .*status\.lastScale(At|Action)",
         # These depend on durations. The energy fault tests check them separately.
         r"(slot|claim) .*status\.(lastClaim\.)?energy.*",
-        r"group .*status\.managerAway.*",
+        r"group .*status\.managerOutages.*",
         r"provider .*status\.value",
         # No agent pod runs here. Whether that has been reported yet depends on the duration of the run.
         r"slot .*status\.conditions\.AgentNotReady.*",

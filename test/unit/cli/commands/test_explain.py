@@ -62,7 +62,7 @@ def test_explain_outside_schedule_window_shows_next_opening_and_override(make, s
 @pytest.mark.parametrize("tries_left", [0, 1, 2])
 def test_explain_shows_cooldown_only_after_last_attempt_failed(make, settings, tries_left):
     last = {"name": "a", "uid": "a", "phase": "failed", "attempt": settings.max_attempts - tries_left}
-    slot = make.slot(status={"lastClaim": last | {"streakAt": format_time(make.at(-60))}})
+    slot = make.slot(status={"lastClaim": last | {"lastFailureAt": format_time(make.at(-60))}})
     cooldown = [
         "At 10:07:15 UTC (in 29m): The backoff after its failed boots ends, and it is offered for claims again."
     ]
