@@ -377,14 +377,16 @@ _JOB_IDENTITY_ENV = {ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID}
 
 
 def _template(template):
-    """Reduce a pod template to the Job's identity and its unsuspend token."""
-    token = template.get("metadata", {}).get("annotations", {}).get(names.ANNOTATION_UNSUSPEND_TOKEN)
+    """Reduce a pod template to the Job's identity, its command digest and its unsuspend token."""
+    annotations = template.get("metadata", {}).get("annotations", {})
     containers = template.get("spec", {}).get("containers", [])
     env = [entry for entry in containers[0].get("env", []) if entry["name"] in _JOB_IDENTITY_ENV] if containers else []
     if not env:
         return {}
-    token = {names.ANNOTATION_UNSUSPEND_TOKEN: f"//{token.rpartition('/')[2]}"} if token else {}
-    return {"template": {"metadata": {"annotations": token}, "spec": {"containers": [{"env": env}]}}}
+    kept = {key: value for key, value in annotations.items() if key == names.ANNOTATION_COMMAND_DIGEST}
+    if token := annotations.get(names.ANNOTATION_UNSUSPEND_TOKEN):
+        kept[names.ANNOTATION_UNSUSPEND_TOKEN] = f"//{token.rpartition('/')[2]}"
+    return {"template": {"metadata": {"annotations": kept}, "spec": {"containers": [{"env": env}]}}}
 
 
 def _normalize_job(body):
