@@ -42,6 +42,7 @@ from homelab_autoscaler.ups.shedding import claim_to_shed
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
     from homelab_autoscaler.settings import Settings
@@ -292,7 +293,7 @@ def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapsh
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
     denial_message = deps.denials.summary(DenialKey(*snapshot.key))
     message = f"the machine was not ready {format_duration(snapshot.now - requested_at)} after it was requested"
-    lock_message = _describe_delaying_lock(deps, snapshot, claim)
+    lock_message = _describe_delaying_lock(deps.locks, deps.settings, snapshot, claim)
     if lock_message:
         return Failure(Reason.SLOT_LOCKED, f"{message}: {lock_message}")
     if denial_message:
@@ -305,12 +306,12 @@ def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapsh
     return Failure(Reason.DEADLINE_EXCEEDED, message)
 
 
-def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
+def _describe_delaying_lock(locks: SlotLocks, settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
     """Describe the lock that made the startup miss its deadline, or return "" if no lock is to blame.
 
     A lock that was released early enough to leave time for a full startup is not to blame.
     """
-    blocking_lock = deps.locks.conflict(snapshot.slot)
+    blocking_lock = locks.conflict(snapshot.slot)
     if claim.phase is ClaimPhase.PENDING and not claim.committed and blocking_lock is not None:
         return str(blocking_lock)
     locked_condition = claim.condition(ClaimCondition.LOCKED)
@@ -323,7 +324,7 @@ def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot
     # The condition is False, so its last transition is when the wait for the lock ended.
     time_left = claim.spec.deadline_at - locked_condition.last_transition_time
     # `boot_budget` is the sum of all startup timeouts plus the safety margin `deadline_slack`.
-    full_startup_time = timedelta(seconds=deps.settings.boot_budget - deps.settings.deadline_slack)
+    full_startup_time = timedelta(seconds=settings.boot_budget - settings.deadline_slack)
     return locked_condition.message if time_left < full_startup_time else ""
 
 

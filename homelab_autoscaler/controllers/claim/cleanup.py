@@ -47,6 +47,7 @@ from homelab_autoscaler.slot.reclaim_request import is_created_before_return_gra
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -67,7 +68,7 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if not has_running_job and was_off:
         _complete(deps, claim, end_reason(claim))
         return None
-    if not has_running_job and _should_give_up_shutdown(deps, snapshot, claim):
+    if not has_running_job and _should_give_up_shutdown(deps.settings, snapshot, claim):
         warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
         _report_power_unknown(deps, snapshot, warning)
         _complete(deps, claim, end_reason(claim), warning, power_unknown=True)
@@ -122,7 +123,7 @@ def _is_abandoned(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     return claim.uid in abandoned_uids or snapshot.slot.uid in abandoned_uids
 
 
-def _should_give_up_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+def _should_give_up_shutdown(settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether to give up on a pending shutdown: no heartbeat, and no shutdown attempts left.
 
     One attempt is enough if the machine never came up and the shutdown Job could not reach it.
@@ -133,9 +134,9 @@ def _should_give_up_shutdown(deps: ControllerDependencies, snapshot: SlotSnapsho
         return False
     if snapshot.never_booted_and_unreachable(claim):
         return True
-    out_of_attempts = claim.status.shutdown_attempts >= deps.settings.max_attempts
+    out_of_attempts = claim.status.shutdown_attempts >= settings.max_attempts
     last_shutdown_end = snapshot.shutdown_ended_at()
-    settle_time = timedelta(seconds=deps.settings.power_off_wait)
+    settle_time = timedelta(seconds=settings.power_off_wait)
     may_be_shutting_down = last_shutdown_end is not None and snapshot.now < last_shutdown_end + settle_time
     return out_of_attempts and not may_be_shutting_down
 
@@ -190,7 +191,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
     if not confirmed_off and not left_to_owner:
-        if not _should_give_up_shutdown(deps, snapshot, claim):
+        if not _should_give_up_shutdown(deps.settings, snapshot, claim):
             return requeue_at
         _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
@@ -290,7 +291,7 @@ def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, clai
     """Delete a finished claim after its TTL, unless one of its Jobs is still running or it awaits its renewal."""
     finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
     min_ttl = deps.settings.min_claim_ttl
-    ttl = max(ttl_seconds(deps, claim), min_ttl)
+    ttl = max(ttl_seconds(deps.settings, claim), min_ttl)
     delete_at = finished_at + timedelta(seconds=ttl)
     if snapshot.now < delete_at:
         return delete_at
@@ -302,10 +303,10 @@ def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, clai
     return None
 
 
-def ttl_seconds(deps: ControllerDependencies, claim: NodeClaim) -> float:
+def ttl_seconds(settings: Settings, claim: NodeClaim) -> float:
     """Return the claim's TTL, or the `claim_ttl` setting if the claim has the CRD's default value."""
     ttl = claim.spec.ttl_seconds_after_finished
-    return deps.settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
+    return settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
 
 
 def delete_claim(deps: ControllerDependencies, claim: NodeClaim) -> None:

@@ -23,7 +23,7 @@ from homelab_autoscaler.slot.takeover import is_inherited_claim
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Request
+    from homelab_autoscaler.runtime import Client, Request
 
 
 class ClaimReconciler:
@@ -105,7 +105,7 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
     An active claim fails. A committed claim keeps its finalizer until a user sets the abandon annotation, because its
     machine may still be on. Any other claim is deleted after its TTL.
     """
-    if _slot_exists_uncached(deps, claim):  # The cache has not seen the slot yet.
+    if _slot_exists_uncached(deps.client, claim):  # The cache has not seen the slot yet.
         return now + timedelta(seconds=deps.settings.requeue_delay)
     if claim.active:
         message = (
@@ -139,7 +139,7 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
         )
         return None
     finished_at = claim.status.finished_at or now
-    retention_seconds = max(ttl_seconds(deps, claim), deps.settings.min_claim_ttl)
+    retention_seconds = max(ttl_seconds(deps.settings, claim), deps.settings.min_claim_ttl)
     delete_at = finished_at + timedelta(seconds=retention_seconds)
     if now < delete_at:
         return delete_at
@@ -148,9 +148,9 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
     return None
 
 
-def _slot_exists_uncached(deps: ControllerDependencies, claim: NodeClaim) -> bool:
+def _slot_exists_uncached(client: Client, claim: NodeClaim) -> bool:
     try:
-        deps.client.get(Node, claim.slot_name, claim.namespace)
+        client.get(Node, claim.slot_name, claim.namespace)
     except NotFoundError:
         return False
     return True

@@ -45,7 +45,9 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 
 def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -76,7 +78,7 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
         return next_poll  # The stored loss is not enough to fail the claim. The current snapshot must confirm it.
     # The reboot of an upgrade can take longer than a boot window.
     extension_end = cordon_extension_end(claim, snapshot.node, snapshot.now)
-    delay_end = extension_end or _mass_failure_delay_end(deps, snapshot, claim)
+    delay_end = extension_end or _mass_failure_delay_end(deps.cached, deps.settings, snapshot, claim)
     if delay_end is not None:
         return min(delay_end, next_poll)
     message = (
@@ -121,21 +123,23 @@ def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotS
     )
 
 
-def _mass_failure_delay_end(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+def _mass_failure_delay_end(
+    cached: CachedObjects, settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim
+) -> datetime | None:
     """Return the time until which a suspected mass failure delays failing this claim, or None.
 
     If many machines of a pool lose their heartbeat together, the cause is probably the network and not the machines.
     The delay also applies after most of them have recovered, because the others may only be slower to come back.
     """
-    slots = deps.cached.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
-    claims = pool_claims(slots, deps.cached.claims)
+    slots = cached.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
+    claims = pool_claims(slots, cached.claims)
     # Delayed claims fail one at a time, in the order of their UIDs.
     lost_uids = sorted(other.uid for other in claims if other.phase is ClaimPhase.READY and heartbeat_lost_at(other))
     position = lost_uids.index(claim.uid) if claim.uid in lost_uids else 0
-    mass_failure = detect_mass_failure(claims, deps.settings) or detect_partial_recovery(claims, deps.settings)
+    mass_failure = detect_mass_failure(claims, settings) or detect_partial_recovery(claims, settings)
     if mass_failure is not None:
         # Wait one more boot window after the pool's delay. That delay also lasts about one boot window, so by itself
         # it would end almost as soon as the claim's own timer.
-        extended_until = mass_failure.until + boot_window(claim, snapshot.slot, deps.settings)
+        extended_until = mass_failure.until + boot_window(claim, snapshot.slot, settings)
         mass_failure = replace(mass_failure, until=extended_until)
-    return delayed_until(mass_failure, position, snapshot.now, deps.settings, previous_at=last_machine_gone_at(claims))
+    return delayed_until(mass_failure, position, snapshot.now, settings, previous_at=last_machine_gone_at(claims))

@@ -260,7 +260,11 @@ class _Prediction:
             if find_reusable_startup(snapshot, deps.settings) is not None:
                 self._actions.append(f"continue the boot of machine {name} for claim {claim.name}")
                 return
-            if job is None and snapshot.node is not None and is_stale_node(deps, snapshot, snapshot.node):
+            if (
+                job is None
+                and snapshot.node is not None
+                and is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, snapshot.node)
+            ):
                 self._actions.append(f"delete the Node object {snapshot.node_name} of an earlier boot")
             self._actions.append(f"power on machine {name} for claim {claim.name}")
             return

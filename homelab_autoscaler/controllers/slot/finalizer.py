@@ -33,6 +33,7 @@ from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
 
 if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
@@ -58,7 +59,7 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
         _give_up_shutdown(deps, snapshot, conflict)
     if conflict is not None or conditions.is_abandoned(slot):
         _abandon_claims(deps, snapshot)
-        if conflict is None and snapshot.node is not None and not _belongs_to_other_slot(deps, snapshot):
+        if conflict is None and snapshot.node is not None and not _belongs_to_other_slot(deps.cached, snapshot):
             deps.node_writer.try_apply(snapshot.node, on_demand_taint_patch(snapshot.node, slot, group=None))
         _remove_finalizer(deps, slot)
         return STOP
@@ -66,7 +67,7 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
         return StepResult(stop=_finalize_reclaimed(deps, snapshot))
     if claim_holds_machine or snapshot.unfinished_jobs():
         return CONTINUE
-    if not _belongs_to_other_slot(deps, snapshot):
+    if not _belongs_to_other_slot(deps.cached, snapshot):
         # The operator never powers off a node whose name is not allowed, so there is nothing to wait for.
         if snapshot.may_be_running and not deps.protection.name_violation(snapshot.node_name):
             return CONTINUE
@@ -94,15 +95,15 @@ def _give_up_shutdown(deps: Dependencies, snapshot: SlotSnapshot, conflict: Devi
             "that the device belongs to the other slot's machine"
         )
         deps.recorder.event(snapshot.slot, "Warning", events.DEVICE_SHARED, message)
-    if not _belongs_to_other_slot(deps, snapshot):
+    if not _belongs_to_other_slot(deps.cached, snapshot):
         _clean_up_node(deps, snapshot)
 
 
-def _belongs_to_other_slot(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+def _belongs_to_other_slot(cached: CachedObjects, snapshot: SlotSnapshot) -> bool:
     """Return whether another slot with the same node name owns the machine, and will therefore power it off."""
     if snapshot.namespace_conflict:
         return True
-    slots_with_same_node = deps.cached.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
+    slots_with_same_node = cached.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
     return conditions.find_older_slot(snapshot.slot, slots_with_same_node) is not None
 
 

@@ -35,7 +35,9 @@ if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
 
 log = structlog.get_logger(__name__)
 
@@ -125,7 +127,7 @@ def _record_finished_startup(
         # result in the next reconcile.
         deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)
         return stop_and_requeue(deps, snapshot)
-    uncached_slot = shutdown_monitor.latest_slot(deps, snapshot)
+    uncached_slot = shutdown_monitor.latest_slot(deps.locks, snapshot)
     if read_lock(uncached_slot) != read_lock(snapshot.slot):
         # The cache is stale. The lock could already belong to the next shutdown.
         return stop_and_requeue(deps, snapshot)
@@ -186,7 +188,7 @@ def _handle_blocked(
         deps.locks.clear_stale(snapshot.slot)  # The claim took the lock for its readiness gate, and now has to wait.
     elif ctx.job is not None and blocked.effect is not Effect.PAUSE:
         # An earlier reconcile has left a suspended Job.
-        if not _may_discard(deps, snapshot, ctx.job):
+        if not _may_discard(deps.locks, deps.uncached_snapshots, snapshot, ctx.job):
             # The cached Job or lock is outdated, and the Job may be running.
             return StepResult(deps.after_requeue_delay(snapshot.now), monitor=True)
         discard_job = startup.discard_job if operation is Operation.START_NODE else rollback.discard_job
@@ -209,13 +211,13 @@ def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked:
         deps.claim_status.extend_deadline(claim, ctx.slot, deps.settings)
 
 
-def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> bool:
+def _may_discard(locks: SlotLocks, uncached_snapshots: SnapshotReader, snapshot: SlotSnapshot, job: Job) -> bool:
     """Return whether the API server confirms that the Job is still suspended and no other manager holds the lock."""
-    uncached = deps.uncached_snapshots.read(*snapshot.key)
+    uncached = uncached_snapshots.read(*snapshot.key)
     if uncached is None:
         return True  # The slot is gone.
     is_suspended = any(entry.uid == job.uid and entry.suspended for entry in uncached.jobs)
-    return is_suspended and deps.locks.conflict(uncached.slot) is None
+    return is_suspended and locks.conflict(uncached.slot) is None
 
 
 def report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:

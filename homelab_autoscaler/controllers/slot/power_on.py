@@ -37,7 +37,10 @@ from homelab_autoscaler.slot.power_test import is_under_test
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -67,8 +70,8 @@ def with_uncached_evidence(
     deps: ControllerDependencies, snapshot: SlotSnapshot, record: PowerOnRecord
 ) -> PowerOnRecord:
     """Return the record, corrected by what the startup Job's pod and the kubelet's Lease show."""
-    record = _with_startup_result(deps, snapshot, record)
-    if _watches_lease(snapshot, record) and _has_resumed(deps, snapshot, record):
+    record = _with_startup_result(deps.pods, deps.settings, snapshot, record)
+    if _watches_lease(snapshot, record) and _has_resumed(deps.heartbeats, snapshot, record):
         return power_on.manual_record(snapshot, record, deps.settings)
     return record
 
@@ -79,21 +82,23 @@ def _is_manual_uncached(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     return uncached is not None and power_on.current_record(uncached, deps.settings).is_manual
 
 
-def _with_startup_result(deps: ControllerDependencies, snapshot: SlotSnapshot, record: PowerOnRecord) -> PowerOnRecord:
+def _with_startup_result(
+    pods: JobPodInspector, settings: Settings, snapshot: SlotSnapshot, record: PowerOnRecord
+) -> PowerOnRecord:
     """Correct the record if the startup Job's pod shows that the machine was on before the operator's command."""
     job = power_on.startup_job(snapshot, record) if record.startup_claim_uid else None
     if job is None:
         return record
     if not job.finished:
-        was_on = power_on.has_come_on(snapshot, record) and not deps.pods.has_command_begun(job)
+        was_on = power_on.has_come_on(snapshot, record) and not pods.has_command_begun(job)
     elif job.succeeded and runs_power_driver(job):
-        result = deps.pods.driver_exit(job)
+        result = pods.driver_exit(job)
         # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
         was_on = result is not None and result.was_already_on and not job.status.failed
         record = replace(record, startup_claim_uid="")
     else:
         return record
-    return power_on.manual_record(snapshot, record, deps.settings) if was_on else record
+    return power_on.manual_record(snapshot, record, settings) if was_on else record
 
 
 def _watches_lease(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
@@ -101,15 +106,15 @@ def _watches_lease(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     return record.state is PowerOnState.SHUT_DOWN and power_on.detects_wake(snapshot)
 
 
-def _has_resumed(deps: ControllerDependencies, snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     """Return whether the kubelet has renewed its Lease after a confirmed power-off or after a pause.
 
     Any other renewal proves nothing. The machine may be slow to shut down, or may have ignored the command.
     """
     if not record.lease_renewed_at:
         ready = snapshot.node_ready_condition
-        return deps.heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
-    renewed_at = deps.heartbeats.last_renewal(snapshot.node_name)
+        return heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
+    renewed_at = heartbeats.last_renewal(snapshot.node_name)
     return renewed_at is not None and renewed_at.isoformat() != record.lease_renewed_at
 
 

@@ -60,7 +60,7 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
         return CONTINUE
     if claim.is_successor and snapshot.shutdown_record.in_progress:
         return CONTINUE  # The predecessor's drain is only now being aborted.
-    until = already_on.shutdown_possible_until(deps, snapshot, claim)
+    until = already_on.shutdown_possible_until(deps.settings, snapshot, claim)
     if until is not None:
         if snapshot.unfinished_jobs():
             return CONTINUE  # The claim waits for that Job first. The condition is only about Jobs that may be gone.

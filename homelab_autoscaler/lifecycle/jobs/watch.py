@@ -32,7 +32,9 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -59,7 +61,7 @@ def stop_job_if_obsolete(deps: Dependencies, uncached: SlotSnapshot) -> None:
     if job is None:
         return
     is_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN
-    reason = _guard_message(deps, uncached, job)
+    reason = _guard_message(deps.operator, deps.settings, uncached, job)
     if not reason and is_shutdown and deps.drainer.step(uncached, already_reported=True) is not None:
         reason = f"node {uncached.node_name} is no longer drained"
     if not reason or deps.pods.has_command_begun(job):
@@ -117,12 +119,12 @@ def _find_unsuspended_job(snapshot: SlotSnapshot) -> Job | None:
 
 def _needs_action(deps: Dependencies, cached: SlotSnapshot, job: Job) -> bool:
     """Return whether the caches suggest that the Job must be stopped or the drain must be restored."""
-    if _guard_message(deps, cached, job):
+    if _guard_message(deps.operator, deps.settings, cached, job):
         return not job.status.ready
     return job_type(job) == names.JOB_TYPE_SHUTDOWN and deps.drainer.is_disturbed(cached)
 
 
-def _guard_message(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> str:
+def _guard_message(operator: OperatorState, settings: Settings, snapshot: SlotSnapshot, job: Job) -> str:
     """Return why a guard blocks the Job's operation, or ""."""
     is_startup = job_type(job) == names.JOB_TYPE_STARTUP
     claim = snapshot.owning_claim
@@ -130,6 +132,6 @@ def _guard_message(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> str:
         return ""  # The newer claim is about to reuse this startup.
     operation = Operation.START_NODE if is_startup else Operation.SHUTDOWN_NODE
     # The Job may have been created for an earlier claim. It serves the current one if that needs the same operation.
-    inputs = GuardInput(operation, snapshot, deps.settings, deps.operator, claim.uid if claim else "", job)
+    inputs = GuardInput(operation, snapshot, settings, operator, claim.uid if claim else "", job)
     blocked = first_blocker(inputs)
     return blocked.message if blocked else ""

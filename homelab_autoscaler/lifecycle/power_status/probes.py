@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -237,7 +238,7 @@ def _start_probe_if_due(
     trigger = abbreviate(slot.metadata.annotations.get(names.ANNOTATION_PROBE, ""), _MAX_TRIGGER_LENGTH)
     user_requested = bool(trigger) and trigger != record.trigger
     if not user_requested:
-        probe_at = _next_probe_at(deps, snapshot, record)
+        probe_at = _next_probe_at(deps.settings, snapshot, record)
         if probe_at is None or snapshot.now < probe_at:
             return probe_at
     if snapshot.unfinished_jobs() or read_lock(slot) is not None:
@@ -261,9 +262,9 @@ def _start_probe_if_due(
     return None
 
 
-def _next_probe_at(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
+def _next_probe_at(settings: Settings, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
     """Return when to probe after a power change or a first contradiction, or None if no probe is due."""
-    delay = timedelta(seconds=deps.settings.probe_after)
+    delay = timedelta(seconds=settings.probe_after)
     # The command is built only to see whether a driver can report the power state, so it needs no image.
     if not delay or build_power_probe_command(snapshot.slot, image="") is None:
         return None  # Automatic probes are turned off or impossible.

@@ -285,7 +285,7 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
 def _report_namespace_terminating(ctx: TransitionContext) -> RequeueError:
     """Report that no Job can be created, so a person must power the machine off. Return the error to raise."""
     deps = ctx.deps
-    slot = latest_slot(deps, ctx.snapshot)
+    slot = latest_slot(deps.locks, ctx.snapshot)
     message = (
         f"namespace {slot.namespace} is being deleted, so no Job can power off machine {slot.name}. Power it off "
         f"manually, then run `kubectl annotate node.infra {slot.name} -n {slot.namespace} "

@@ -29,6 +29,7 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.lock import SlotLocks
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime | None:
@@ -123,7 +124,7 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     startup as completed, because the machine is on again.
     """
     end = ctx.end
-    slot = latest_slot(ctx.deps, ctx.snapshot)
+    slot = latest_slot(ctx.deps.locks, ctx.snapshot)
     job = next(entry for entry in ctx.snapshot.jobs if entry.name == end.job_name)
     lock = read_lock(slot)
     record = ShutdownRecord.read(slot)
@@ -163,7 +164,7 @@ def report_failure(ctx: TransitionContext) -> None:
 def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     """Record that the Job's result is unknown. The shutdown stays pending, and the settle time begins."""
     deps, end = ctx.deps, ctx.end
-    slot = latest_slot(deps, ctx.snapshot)
+    slot = latest_slot(deps.locks, ctx.snapshot)
     record = ShutdownRecord.read(slot)
     if not record.in_progress or record.job_name != end.job_name:
         return
@@ -174,9 +175,9 @@ def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     deps.recorder.event(ctx.claim or slot, "Warning", end.reason, message)
 
 
-def latest_slot(deps: Dependencies, snapshot: SlotSnapshot) -> Node:
+def latest_slot(locks: SlotLocks, snapshot: SlotSnapshot) -> Node:
     """Read the slot uncached, so that a write does not undo changes that the cache has not seen yet."""
     try:
-        return deps.locks.refresh_slot(snapshot.slot)
+        return locks.refresh_slot(snapshot.slot)
     except NotFoundError:
         return snapshot.slot

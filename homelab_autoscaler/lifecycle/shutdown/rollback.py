@@ -111,7 +111,7 @@ def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str 
 
     If `job_name` is given and the shutdown in progress uses another Job, nothing changes.
     """
-    slot = latest_slot(deps, snapshot)
+    slot = latest_slot(deps.locks, snapshot)
     record = ShutdownRecord.read(slot)
     if job_name and record.in_progress and record.job_name != job_name:
         return

@@ -28,6 +28,7 @@ from homelab_autoscaler.runtime import NotFoundError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.settings import Settings
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
@@ -49,14 +50,14 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     # pods and returns True while any remain.
     if snapshot.unfinished_jobs() or deps.jobs.stop_orphaned_pods(snapshot.slot):
         return poll_at
-    until = shutdown_possible_until(deps, snapshot, claim)
+    until = shutdown_possible_until(deps.settings, snapshot, claim)
     if until is not None:
         return _sample_heartbeat_before(deps, snapshot, until)
     _commit(deps, snapshot, claim)
     return deps.after_requeue_delay(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
 
 
-def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Return the time until which an earlier shutdown may still take effect, or None if the claim need not wait.
 
     That shutdown's Job may have been deleted, so there may be no trace of it. The claim therefore waits for
@@ -79,7 +80,7 @@ def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: N
         wait_from.append(claim.metadata.creation_timestamp or snapshot.now)
     if not wait_from:
         return None
-    until = max(wait_from) + timedelta(seconds=deps.settings.lock_timeout)
+    until = max(wait_from) + timedelta(seconds=settings.lock_timeout)
     return until if snapshot.now < until else None
 
 

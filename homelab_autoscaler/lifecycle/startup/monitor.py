@@ -33,6 +33,7 @@ from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
 
 if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.api_denials import ApiDenials
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
 
 
@@ -203,7 +204,7 @@ def _enforce_job_timeout(
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
     # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
     deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)
-    if snapshot.now >= deadline and is_awaiting_unsuspend(job) and _may_be_denied(deps, snapshot):
+    if snapshot.now >= deadline and is_awaiting_unsuspend(job) and _may_be_denied(deps.denials, snapshot):
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     if snapshot.now >= deadline:
         deps.jobs.delete(job)
@@ -216,13 +217,13 @@ def _enforce_job_timeout(
     return deadline
 
 
-def _may_be_denied(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+def _may_be_denied(denials: ApiDenials, snapshot: SlotSnapshot) -> bool:
     """Return whether an API denial may be the reason that the Job is still suspended.
 
     In that case the startup has not failed, and the claim's deadline ends it instead. A process that has just
     started does not know its denials yet and assumes that there is one.
     """
-    return not deps.denials.is_warmed_up or deps.denials.next_retry_at(DenialKey(*snapshot.key)) is not None
+    return not denials.is_warmed_up or denials.next_retry_at(DenialKey(*snapshot.key)) is not None
 
 
 def _roll_back_denied_pod(

@@ -52,7 +52,9 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
+    from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
 
@@ -95,10 +97,10 @@ def check(
     node = snapshot.node
     extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
     if node is None or _has_no_heartbeat_since_power_request(node, claim):
-        return _wait_for_registration(deps, snapshot, claim, start, extra_seconds)
+        return _wait_for_registration(deps.settings, snapshot, claim, start, extra_seconds)
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
-    deadline = max(registered_at, _reused_node_due_at(deps, snapshot, claim, start, extra_seconds)) + timeout
+    deadline = max(registered_at, _reused_node_due_at(deps.settings, snapshot, claim, start, extra_seconds)) + timeout
     if found_machine_running(snapshot):
         deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
     can_retry = snapshot.now < deadline
@@ -172,7 +174,7 @@ def _patch_node(
 
 
 def _reused_node_due_at(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
+    settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
 ) -> datetime:
     """Return the registration deadline if the Node is from an earlier boot, or else the start of the gate.
 
@@ -182,7 +184,7 @@ def _reused_node_due_at(
     requested_at = claim.status.power_requested_at
     if start.power_requested_at is None or created_at is None or requested_at is None or created_at >= requested_at:
         return start.at
-    return start.power_requested_at + _registration_timeout(deps, snapshot, extra_seconds)
+    return start.power_requested_at + _registration_timeout(settings, snapshot, extra_seconds)
 
 
 def _has_no_heartbeat_since_power_request(node: CoreNode, claim: NodeClaim) -> bool:
@@ -193,12 +195,12 @@ def _has_no_heartbeat_since_power_request(node: CoreNode, claim: NodeClaim) -> b
     return ready.last_transition_time <= requested_at
 
 
-def _registration_timeout(deps: Dependencies, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
-    return timedelta(seconds=deps.settings.registration_timeout(snapshot.slot.spec.startup_timeout) + extra_seconds)
+def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
+    return timedelta(seconds=settings.registration_timeout(snapshot.slot.spec.startup_timeout) + extra_seconds)
 
 
 def _wait_for_registration(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
+    settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
 ) -> OperationEnd | datetime:
     """Wait for the Node to register, or time out.
 
@@ -206,8 +208,8 @@ def _wait_for_registration(
     script that only sends a packet then gives the machine as much time as one that waits for the boot.
     """
     if start.power_requested_at is None:  # Only the claim's deadline ends this wait.
-        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    timeout = _registration_timeout(deps, snapshot, extra_seconds)
+        return snapshot.now + timedelta(seconds=settings.monitor_poll)
+    timeout = _registration_timeout(settings, snapshot, extra_seconds)
     deadline = start.power_requested_at + timeout
     if snapshot.now < deadline:
         return deadline
@@ -241,7 +243,9 @@ def _open_gate(
     ):
         return retry_at, ""
     is_usable = snapshot.gate_blocker(node) is None
-    if not is_usable or not _is_ready_condition_current(deps, node, fresh_claim, snapshot.now):
+    if not is_usable or not _is_ready_condition_current(
+        deps.heartbeats, deps.settings, node, fresh_claim, snapshot.now
+    ):
         return retry_at, ""
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
@@ -261,7 +265,9 @@ def _open_gate(
     return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node), ""
 
 
-def _is_ready_condition_current(deps: Dependencies, node: CoreNode, claim: NodeClaim, now: datetime) -> bool:
+def _is_ready_condition_current(
+    heartbeats: HeartbeatTracker, settings: Settings, node: CoreNode, claim: NodeClaim, now: datetime
+) -> bool:
     """Return whether Ready=True is current, and not left over from before a power-off or suspend.
 
     The operator only starts a startup Job while the Node is not Ready, so after such a Job the condition is current. An
@@ -271,8 +277,8 @@ def _is_ready_condition_current(deps: Dependencies, node: CoreNode, claim: NodeC
     if claim.status.power_requested_at is not None or source_of(claim).machine_already_running:
         return True
     started_at = claim.status.started_at or now
-    unknown_by = started_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * deps.settings.heartbeat_timeout)
-    return deps.heartbeats.renewed_recently(node) or now >= unknown_by
+    unknown_by = started_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * settings.heartbeat_timeout)
+    return heartbeats.renewed_recently(node) or now >= unknown_by
 
 
 def _timeout(claim: NodeClaim, message: str) -> OperationEnd:
