@@ -21,7 +21,7 @@ from typer.core import TyperCommand
 
 from homelab_autoscaler.cli.app import STANDALONE_COMMANDS, app
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING, argument_name, split_examples
-from homelab_autoscaler.cli.settings_flags import HEADING_PREFIX
+from homelab_autoscaler.settings import Settings
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -53,6 +53,8 @@ change nothing. With `--wait`, they print each change of status, and exit with c
 after `--timeout`. A timeout does not undo the request.
 
 Unless a command states otherwise, it exits with code 0 on success, 1 on failure, and 2 if a flag is invalid."""
+MANAGER_FOOTER = """An address is `HOST:PORT`, or `:PORT` for all interfaces. An empty address disables that server.
+For the flags that set timeouts and limits, see [Settings](settings.md)."""
 
 
 def rendered() -> str:
@@ -93,13 +95,14 @@ def _command_sections(group: Any, parent_path: tuple[str, ...], common_flags: st
         for parameter in command.params:
             heading = _heading(parameter)
             is_common = _parameter_row(parameter) in common_flags
-            if not (parameter.hidden or is_common or heading.startswith(HEADING_PREFIX)):
+            is_setting = name == "manager" and parameter.name in Settings.model_fields
+            if not (parameter.hidden or is_common or is_setting):
                 sections.setdefault(heading, []).append(parameter)
         for heading, parameters in sections.items():
             if parameters:
                 yield f"**{heading}**\n\n{_table(parameters)}" if heading else _table(parameters)
         if name == "manager":
-            yield "For the flags that set timeouts and limits, see [Settings](settings.md)."
+            yield MANAGER_FOOTER
 
 
 def _table(parameters: list[Any]) -> str:

@@ -18,12 +18,12 @@ from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, model_valida
 from homelab_api.meta import parse_duration
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from pydantic.fields import FieldInfo
 
 ENV_PREFIX: Final = "HOMELAB_AUTOSCALER_"
 """Prefix of the environment variables. Their names are case-insensitive."""
+COMMON: Final = object()
+"""Marks a setting that `manager --help` shows. The others are advanced settings, which only the reference lists."""
 _BUDGETED_JOB_TIMEOUT: Final = 300.0
 """The largest `timeoutSeconds` of a slot's Job that `Settings.job_timeout` already covers.
 
@@ -80,7 +80,7 @@ class Settings(BaseModel):
         return {**given, **{name: value for name, value in from_env.items() if value is not None}}
 
     # Startup
-    job_timeout: Seconds = 300.0
+    job_timeout: Annotated[Seconds, COMMON] = 300.0
     """How long a startup or shutdown Job may run."""
     monitor_poll: Seconds = 30.0
     """Fallback interval for checking a running Job."""
@@ -92,7 +92,7 @@ class Settings(BaseModel):
     """Maximum backoff between attempts to uncordon a node."""
     deadline_slack: Seconds = 60.0
     """Margin added to a claim's boot deadline."""
-    autoscaler_max_node_provision_time: Seconds = 900.0
+    autoscaler_max_node_provision_time: Annotated[Seconds, COMMON] = 900.0
     """Cluster Autoscaler's boot timeout, for pools without `maxNodeProvisionTime`."""
 
     # Operations
@@ -112,7 +112,7 @@ class Settings(BaseModel):
     """Time for deleted pods to exit after a drain timeout."""
     device_pause: Seconds = 5.0
     """Minimum pause between Jobs for the same power device."""
-    probe_after: SecondsOrOff = 300.0
+    probe_after: Annotated[SecondsOrOff, COMMON] = 300.0
     """Interval between queries of a power device. 0 queries only on request."""
     drain_interval: Seconds = 1.0
     """Maximum length of a drain step, and the pause between steps."""
@@ -122,7 +122,7 @@ class Settings(BaseModel):
     """Interval for retrying a blocked operation."""
     eject_force_after: Seconds = 10.0
     """Time after its grace period until a reclaim force-deletes a pod."""
-    return_grace: Seconds = 600.0
+    return_grace: Annotated[Seconds, COMMON] = 600.0
     """How long a returned machine stays on without a claim."""
     return_grace_limit: Seconds = 86400.0
     """A stored return grace period longer than this is invalid."""
@@ -130,7 +130,7 @@ class Settings(BaseModel):
     """Delay before powering off a machine that was never claimed."""
 
     # Shutdown
-    power_off_wait: Seconds = 120.0
+    power_off_wait: Annotated[Seconds, COMMON] = 120.0
     """Time for a machine to power off after its shutdown Job."""
     detach_wait: Seconds = 60.0
     """Time for volumes to detach between drain and power-off."""
@@ -140,21 +140,21 @@ class Settings(BaseModel):
     """Time without a kubelet Lease renewal until the heartbeat counts as missing."""
     shutdown_pause: Seconds = 1800.0
     """Pause after `--max-attempts` failed shutdowns."""
-    flapping_limit: Count = 6
-    """Shutdown Jobs allowed per machine within `--flapping-window`."""
+    flapping_limit: Annotated[Count, COMMON] = 6
+    """Shutdown Jobs allowed per machine within `--flapping-window`, an hour by default."""
     flapping_window: Seconds = 3600.0
     """Period in which shutdown Jobs count towards `--flapping-limit`."""
     flapping_pause: Seconds = 1800.0
     """Pause of shutdowns after `--flapping-limit` is reached."""
 
     # Claims and schedules
-    max_attempts: Count = 3
+    max_attempts: Annotated[Count, COMMON] = 3
     """Consecutive failed startups or shutdowns before retries pause."""
-    exhausted_after: SecondsOrOff = 1800.0
+    exhausted_after: Annotated[SecondsOrOff, COMMON] = 1800.0
     """Pause after `--max-attempts` failed startups. 0 requires a manual claim."""
     finalizer_poll: Seconds = 15.0
     """Interval for checking the machine of a deleted claim."""
-    claim_ttl: Seconds = 3600.0
+    claim_ttl: Annotated[Seconds, COMMON] = 3600.0
     """How long to keep a finished claim by default."""
     min_claim_ttl: Seconds = 120.0
     """Minimum time to keep a finished claim."""
@@ -162,7 +162,7 @@ class Settings(BaseModel):
     """Time for a finished claim to be recorded on its slot."""
     slot_refresh_age: Seconds = 10.0
     """Maximum age of the slot data used to create a claim."""
-    start_spread: SecondsOrOff = 0.0
+    start_spread: Annotated[SecondsOrOff, COMMON] = 0.0
     """Minimum time between scheduled startups. 0 starts all machines at once."""
 
     # Pools
@@ -265,23 +265,9 @@ class Settings(BaseModel):
         return self.model_copy(update=times)
 
 
-_SECTION_BY_FIRST_FIELD: Final = {
-    "job_timeout": "Startup",
-    "lock_timeout": "Operations",
-    "power_off_wait": "Shutdown",
-    "max_attempts": "Claims and schedules",
-    "idle_resync": "Pools",
-    "wake_batch_window": "Wake on demand",
-    "max_transitions": "History",
-}
-
-
-def settings_by_section() -> Iterator[tuple[str, str, FieldInfo]]:
-    """Yield the section title, the name and the field of each setting, for the help and the reference page."""
-    section = ""
-    for name, field in Settings.model_fields.items():
-        section = _SECTION_BY_FIRST_FIELD.get(name, section)
-        yield section, name, field
+def is_common(field: FieldInfo) -> bool:
+    """Return whether a setting is marked as `COMMON`."""
+    return COMMON in field.metadata
 
 
 def is_duration(field: FieldInfo) -> bool:

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 CLUSTER_FLAGS_HEADING: Final = "Cluster flags"
+ADVANCED_HEADING: Final = "Advanced flags"
+"""The help leaves out the flags under this heading. The reference pages list them."""
 _GLOBAL_FLAG: Final = re.compile(
     r"(?P<switch>-A|--all-namespaces)|(?P<name>-n|--namespace|--context|--kubeconfig)(?P<value>=.*|(?<=-n).+)?"
 )
@@ -71,7 +73,7 @@ def _write_help(command: LeafCommand | CommandGroup, ctx: Any, formatter: Any) -
             text = re.sub(r"([\d.]+)<=x<=", r"range: \1 to ", text)
             sections.setdefault(heading, []).append((name, as_invoked(text)))
     for heading, rows in sections.items():
-        if rows:
+        if rows and heading != ADVANCED_HEADING:
             with formatter.section(heading):
                 formatter.write_dl(rows, col_max=32)
     if isinstance(command, CommandGroup):

@@ -9,21 +9,20 @@ from __future__ import annotations
 import inspect
 import os
 from datetime import timedelta
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 from pydantic import ValidationError
 
 from homelab_api.meta import format_duration, parse_duration
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.settings import ENV_PREFIX, Settings, is_duration, settings_by_section
+from homelab_autoscaler.cli.help import ADVANCED_HEADING
+from homelab_autoscaler.settings import ENV_PREFIX, Settings, is_common, is_duration
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
     from pydantic.fields import FieldInfo
-
-HEADING_PREFIX: Final = "Settings: "
 
 
 def flag_name(field: str) -> str:
@@ -50,13 +49,13 @@ def with_settings_flags(function: Callable[..., None]) -> Callable[..., None]:
 
 
 def _settings_parameters() -> Iterator[inspect.Parameter]:
-    for section, name, field in settings_by_section():
+    for name, field in Settings.model_fields.items():
         option: Any = typer.Option(
             flag_name(name),
             help=field.description,
             metavar="DURATION" if is_duration(field) else "NUMBER",
             show_default=format_default(field),
-            rich_help_panel=HEADING_PREFIX + section,
+            rich_help_panel="Settings" if is_common(field) else ADVANCED_HEADING,
         )
         yield inspect.Parameter(
             name, inspect.Parameter.KEYWORD_ONLY, default=None, annotation=Annotated[str | None, option]

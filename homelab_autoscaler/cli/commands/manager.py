@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Annotated, Any, Final
 
 import typer
@@ -12,7 +13,7 @@ import typer
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import ContextOption  # noqa: TC001 - typer reads annotations at run time
 from homelab_autoscaler.cli.errors import UsageError
-from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
+from homelab_autoscaler.cli.help import ADVANCED_HEADING, CLUSTER_FLAGS_HEADING
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags
 from homelab_autoscaler.cli.manager.prometheus import parse_prometheus_servers
@@ -25,69 +26,71 @@ from homelab_autoscaler.demand.trigger import DEFAULT_PRIORITY_CUTOFF
 from homelab_autoscaler.notifications.notification import NotificationFormat
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
-_API: Final = CLUSTER_FLAGS_HEADING
-_ELECTION: Final = "Leader election"
-_MONITORING: Final = "Logs, metrics and health checks"
-_WEB_UI: Final = "Web UI"
-_AUTOSCALER: Final = "Cluster Autoscaler"
-_WEBHOOK: Final = "Validating webhook"
-_JOBS: Final = "Power Jobs"
-_NOTIFY: Final = "Notifications"
-_SCHEDULES: Final = "Schedule providers"
-_UPS: Final = "UPS"
-_EXTRA_HOST_HELP: Final = "An additional DNS name or IP address for the certificate. Repeatable."
+_EXTRA_HOST_HELP: Final = "An additional DNS name or IP address for the {} certificate. Repeatable."
 
 
-def _flag(heading: str, metavar: str | None, text: str, **options: Any) -> Any:
-    return typer.Option(help=text, metavar=metavar, rich_help_panel=heading, **options)
+def _flag(metavar: str | None, text: str, *names: str, heading: str | None = None, **options: Any) -> Any:
+    return typer.Option(*names, help=text, metavar=metavar, rich_help_panel=heading, **options)
+
+
+_cluster: Final = partial(_flag, heading=CLUSTER_FLAGS_HEADING)
+_advanced: Final = partial(_flag, heading=ADVANCED_HEADING)
+"""A flag that the Helm chart sets, or that few users need."""
 
 
 @with_settings_flags
 def manager(
     *,
     dry_run: Annotated[
-        bool, typer.Option("--dry-run", help="Report power operations, but do not change any machine, node or Job.")
+        bool, _flag(None, "Report power operations, but do not change any machine, node or Job.", "--dry-run")
     ] = False,
-    cluster_api: Annotated[
-        bool,
-        typer.Option(
-            "--cluster-api",
-            help="Also manage Cluster API machines, in all namespaces. Helm value: `clusterAPI.enabled`.",
-        ),
-    ] = False,
-    workload_clusters: Annotated[
-        bool,
-        typer.Option(
-            "--workload-clusters",
-            help="With --cluster-api, also manage nodes in other clusters, through their kubeconfig Secrets. Helm "
-            "value: `clusterAPI.workloadClusters.enabled`.",
-        ),
-    ] = False,
-    workers: Annotated[int, typer.Option(min=1, max=64, help="Concurrent reconciles per controller.")] = 4,
-    time_factor: Annotated[float, typer.Option(help="Divide all durations by this factor, for demos and tests.")] = 1.0,
     kubeconfig: Annotated[
         str | None,
-        _flag(_API, "FILE", "Kubeconfig file.", show_default="$KUBECONFIG, the pod's ServiceAccount, ~/.kube/config"),
+        _cluster("FILE", "Kubeconfig file.", show_default="$KUBECONFIG, the pod's ServiceAccount, ~/.kube/config"),
     ] = None,
     context: ContextOption = None,
     namespace: Annotated[
         str | None,
-        typer.Option(
-            "--namespace",
-            "-n",
-            metavar="NAME",
-            help="The namespace of the pools.",
-            rich_help_panel=_API,
-            show_default="the context's or the pod's",
-        ),
+        _cluster("NAME", "The namespace of the pools.", "--namespace", "-n", show_default="the context's or the pod's"),
     ] = None,
     all_namespaces: Annotated[
-        bool, typer.Option("--all-namespaces", "-A", help="Manage the pools of all namespaces.", rich_help_panel=_API)
+        bool, _cluster(None, "Manage the pools of all namespaces.", "--all-namespaces", "-A")
     ] = False,
+    log_level: Annotated[LogLevel, _flag(None, "The minimum level to log.")] = LogLevel.INFO,
+    web_host: Annotated[list[str] | None, _flag("HOST", _EXTRA_HOST_HELP.format("web UI"))] = None,
+    allowed_image: Annotated[
+        list[str] | None, _flag("GLOB", "Images that Jobs may use. Repeatable.", show_default="all")
+    ] = None,
+    allowed_secret: Annotated[
+        list[str] | None,
+        _flag("GLOB", "Secrets that Jobs may use. Repeatable.", show_default="all except the operator's"),
+    ] = None,
+    allowed_service_account: Annotated[
+        list[str] | None,
+        _flag("GLOB", "ServiceAccounts that Jobs may use. Repeatable. Without this flag, no Job gets a token."),
+    ] = None,
+    cluster_api: Annotated[
+        bool,
+        _advanced(
+            None,
+            "Also manage Cluster API machines, in all namespaces. Helm value: `clusterAPI.enabled`.",
+            "--cluster-api",
+        ),
+    ] = False,
+    workload_clusters: Annotated[
+        bool,
+        _advanced(
+            None,
+            "With --cluster-api, also manage nodes in other clusters, through their kubeconfig Secrets. Helm "
+            "value: `clusterAPI.workloadClusters.enabled`.",
+            "--workload-clusters",
+        ),
+    ] = False,
+    workers: Annotated[int, _advanced(None, "Concurrent reconciles per controller.", min=1, max=64)] = 4,
+    time_factor: Annotated[float, _advanced(None, "Divide all durations by this factor, for demos and tests.")] = 1.0,
     own_namespace: Annotated[
         str | None,
-        _flag(
-            _API,
+        _advanced(
             "NAME",
             "The namespace for the operator's Lease and certificates.",
             envvar="POD_NAMESPACE",
@@ -95,24 +98,21 @@ def manager(
         ),
     ] = None,
     own_node: Annotated[
-        str, _flag(_API, "NAME", "The node that runs the operator. It is never powered off.", envvar="NODE_NAME")
+        str, _advanced("NAME", "The node that runs the operator. It is never powered off.", envvar="NODE_NAME")
     ] = "",
     allowed_node: Annotated[
         list[str] | None,
-        _flag(_API, "GLOB", "Nodes that may be managed. Repeatable. Helm value: `nodes.allowed`.", show_default="all"),
+        _advanced("GLOB", "Nodes that may be managed. Repeatable. Helm value: `nodes.allowed`.", show_default="all"),
     ] = None,
     allow_control_plane: Annotated[
         bool,
-        typer.Option(
-            "--allow-control-plane",
-            help="Let slots set `allowControlPlane`. Helm value: `nodes.allowControlPlane`.",
-            rich_help_panel=_API,
+        _advanced(
+            None, "Let slots set `allowControlPlane`. Helm value: `nodes.allowControlPlane`.", "--allow-control-plane"
         ),
     ] = False,
     wake_namespace: Annotated[
         list[str] | None,
-        _flag(
-            _API,
+        _advanced(
             "NAME",
             "Namespaces whose pods may wake machines. Repeatable. Helm value: `wakeOnDemand.namespaces`.",
             show_default="all",
@@ -120,85 +120,75 @@ def manager(
     ] = None,
     wake_priority_cutoff: Annotated[
         int,
-        _flag(_API, "NUMBER", "Pods with a lower priority wake no machine. Helm value: `wakeOnDemand.priorityCutoff`."),
+        _advanced("NUMBER", "Pods with a lower priority wake no machine. Helm value: `wakeOnDemand.priorityCutoff`."),
     ] = DEFAULT_PRIORITY_CUTOFF,
-    leader_elect: Annotated[bool, _flag(_ELECTION, None, "Use leader election.")] = True,
-    lease_name: Annotated[str, _flag(_ELECTION, "NAME", "The name of the Lease.")] = "homelab-autoscaler",
+    leader_elect: Annotated[bool, _advanced(None, "Use leader election.")] = True,
+    lease_name: Annotated[str, _advanced("NAME", "The name of the leader election Lease.")] = "homelab-autoscaler",
     lease_duration: Annotated[
-        str, _flag(_ELECTION, "DURATION", "Time after the last renewal until another replica becomes the leader.")
+        str, _advanced("DURATION", "Time after the last renewal until another replica becomes the leader.")
     ] = "15s",
     renew_deadline: Annotated[
-        str, _flag(_ELECTION, "DURATION", "How long the leader retries a renewal before it exits.")
+        str, _advanced("DURATION", "How long the leader retries a renewal before it exits.")
     ] = "10s",
-    retry_period: Annotated[str, _flag(_ELECTION, "DURATION", "Time between attempts to acquire or renew.")] = "2s",
-    log_level: Annotated[LogLevel, _flag(_MONITORING, None, "The minimum level to log.")] = LogLevel.INFO,
+    retry_period: Annotated[str, _advanced("DURATION", "Time between attempts to acquire or renew.")] = "2s",
     log_format: Annotated[
-        LogFormat, _flag(_MONITORING, None, "`auto` selects console on a terminal, and JSON otherwise.")
+        LogFormat, _advanced(None, "`auto` selects console on a terminal, and JSON otherwise.")
     ] = LogFormat.AUTO,
-    health_address: Annotated[str, _flag(_MONITORING, "ADDRESS", "Serve /healthz and /readyz here.")] = ":8081",
-    metrics_address: Annotated[str, _flag(_MONITORING, "ADDRESS", "Serve /metrics here.")] = ":8080",
+    health_address: Annotated[str, _advanced("ADDRESS", "Serve /healthz and /readyz here.")] = ":8081",
+    metrics_address: Annotated[str, _advanced("ADDRESS", "Serve /metrics here.")] = ":8080",
     web_address: Annotated[
         str | None,
-        _flag(
-            _WEB_UI,
+        _advanced(
             "ADDRESS",
             "Serve the web UI here. Outside loopback, it uses TLS and has a sign-in, which need the Helm value "
             "`webUI.enabled`.",
             show_default=DEFAULT_ADDRESS_HELP,
         ),
     ] = None,
-    web_host: Annotated[list[str] | None, _flag(_WEB_UI, "HOST", _EXTRA_HOST_HELP)] = None,
     web_plaintext: Annotated[
         bool,
-        typer.Option(
+        _advanced(
+            None,
+            "Serve HTTP, for a reverse proxy that terminates TLS. Helm value: `webUI.plaintext`.",
             "--web-plaintext",
-            help="Serve HTTP, for a reverse proxy that terminates TLS. Helm value: `webUI.plaintext`.",
-            rich_help_panel=_WEB_UI,
         ),
     ] = False,
     web_proxy_secret_file: Annotated[
-        str,
-        _flag(
-            _WEB_UI, "FILE", "Trust a forward-auth proxy that sends this secret. Helm values: `webUI.forwardAuth.*`."
-        ),
+        str, _advanced("FILE", "Trust a forward-auth proxy that sends this secret. Helm values: `webUI.forwardAuth.*`.")
     ] = "",
-    web_user_header: Annotated[str, _flag(_WEB_UI, "NAME", "The proxy's header with the username.")] = "Remote-User",
+    web_user_header: Annotated[str, _advanced("NAME", "The proxy's header with the username.")] = "Remote-User",
     web_groups_header: Annotated[
-        str, _flag(_WEB_UI, "NAME", "The proxy's header with the groups. Empty ignores groups.")
+        str, _advanced("NAME", "The proxy's header with the groups. Empty ignores groups.")
     ] = "Remote-Groups",
-    web_groups_separator: Annotated[str, _flag(_WEB_UI, "CHARACTER", "Separates the groups in that header.")] = ",",
-    web_name_prefix: Annotated[str, _flag(_WEB_UI, "TEXT", "A prefix for the proxy's usernames and groups.")] = "",
+    web_groups_separator: Annotated[str, _advanced("CHARACTER", "Separates the groups in that header.")] = ",",
+    web_name_prefix: Annotated[str, _advanced("TEXT", "A prefix for the proxy's usernames and groups.")] = "",
     autoscaler: Annotated[
         str,
-        _flag(
-            _AUTOSCALER,
+        _advanced(
             "NAMESPACE/NAME",
             "Cluster Autoscaler's Deployment, to check its --startup-taint flags. Needs permission to get it.",
         ),
     ] = "",
-    grpc_address: Annotated[str, _flag(_AUTOSCALER, "ADDRESS", "Serve the gRPC cloud provider here.")] = ":50051",
+    grpc_address: Annotated[str, _advanced("ADDRESS", "Serve the gRPC cloud provider here.")] = ":50051",
     grpc_service: Annotated[
-        str, _flag(_AUTOSCALER, "NAME", "The name of the Service, and the prefix of the certificate Secrets.")
+        str, _advanced("NAME", "The name of the Service, and the prefix of the certificate Secrets.")
     ] = "homelab-autoscaler-grpc",
-    grpc_host: Annotated[list[str] | None, _flag(_AUTOSCALER, "HOST", _EXTRA_HOST_HELP)] = None,
+    grpc_host: Annotated[list[str] | None, _advanced("HOST", _EXTRA_HOST_HELP.format("gRPC"))] = None,
     grpc_plaintext: Annotated[
         bool,
-        typer.Option(
+        _advanced(
+            None,
+            "Disable TLS. Insecure: any client that reaches the port can power machines on and off.",
             "--grpc-plaintext",
-            help="Disable TLS. Insecure: any client that reaches the port can power machines on and off.",
-            rich_help_panel=_AUTOSCALER,
         ),
     ] = False,
-    grpc_certificate: Annotated[str | None, _flag(_AUTOSCALER, "FILE", "Your own server certificate (PEM).")] = None,
-    grpc_key: Annotated[str | None, _flag(_AUTOSCALER, "FILE", "The private key of that certificate (PEM).")] = None,
-    grpc_client_ca: Annotated[str | None, _flag(_AUTOSCALER, "FILE", "The CA of client certificates (PEM).")] = None,
-    webhook_address: Annotated[
-        str, _flag(_WEBHOOK, "ADDRESS", "Serve the webhook here.", show_default="disabled")
-    ] = "",
+    grpc_certificate: Annotated[str | None, _advanced("FILE", "Your own server certificate (PEM).")] = None,
+    grpc_key: Annotated[str | None, _advanced("FILE", "The private key of that certificate (PEM).")] = None,
+    grpc_client_ca: Annotated[str | None, _advanced("FILE", "The CA of client certificates (PEM).")] = None,
+    webhook_address: Annotated[str, _advanced("ADDRESS", "Serve the webhook here.", show_default="disabled")] = "",
     webhook_cert_dir: Annotated[
         str | None,
-        _flag(
-            _WEBHOOK,
+        _advanced(
             "DIR",
             "A directory with tls.crt and tls.key, for example from cert-manager.",
             show_default="the operator issues a certificate",
@@ -206,76 +196,58 @@ def manager(
     ] = None,
     webhook_client_ca: Annotated[
         str | None,
-        _flag(
-            _WEBHOOK,
+        _advanced(
             "FILE",
             "Require a client certificate from this CA (PEM). Configure the API server to send one first.",
             show_default="clients are not authenticated",
         ),
     ] = None,
     webhook_service: Annotated[
-        str, _flag(_WEBHOOK, "NAME", "The name of the Service and of the certificate Secret.")
+        str, _advanced("NAME", "The name of the Service and of the certificate Secret.")
     ] = "homelab-autoscaler-webhook",
-    webhook_host: Annotated[list[str] | None, _flag(_WEBHOOK, "HOST", _EXTRA_HOST_HELP)] = None,
+    webhook_host: Annotated[list[str] | None, _advanced("HOST", _EXTRA_HOST_HELP.format("webhook"))] = None,
     webhook_configuration: Annotated[
-        str, _flag(_WEBHOOK, "NAME", "The ValidatingWebhookConfiguration to inject the CA into.")
+        str, _advanced("NAME", "The ValidatingWebhookConfiguration to inject the CA into.")
     ] = WEBHOOK_CONFIGURATION_NAME,
-    allowed_image: Annotated[
-        list[str] | None, _flag(_JOBS, "GLOB", "Images that Jobs may use. Repeatable.", show_default="all")
-    ] = None,
-    allowed_secret: Annotated[
-        list[str] | None,
-        _flag(_JOBS, "GLOB", "Secrets that Jobs may use. Repeatable.", show_default="all except the operator's"),
-    ] = None,
-    allowed_service_account: Annotated[
-        list[str] | None,
-        _flag(_JOBS, "GLOB", "ServiceAccounts that Jobs may use. Repeatable. Without this flag, no Job gets a token."),
-    ] = None,
     job_service_account: Annotated[
-        str, _flag(_JOBS, "NAME", "The default ServiceAccount of Jobs.")
+        str, _advanced("NAME", "The default ServiceAccount of Jobs.")
     ] = "homelab-autoscaler-job",
-    job_priority_class: Annotated[str, _flag(_JOBS, "NAME", "The PriorityClass of Jobs.")] = "",
+    job_priority_class: Annotated[str, _advanced("NAME", "The PriorityClass of Jobs.")] = "",
     driver_image: Annotated[
-        str, _flag(_JOBS, "IMAGE", "The image of Jobs that run a power driver.", show_default="the operator's image")
+        str, _advanced("IMAGE", "The image of Jobs that run a power driver.", show_default="the operator's image")
     ] = "",
     wake_on_lan: Annotated[
         bool,
-        typer.Option(
-            "--wake-on-lan",
-            help="Allow Wake-on-LAN Jobs to use the host network. Helm value: `wakeOnLan.enabled`.",
-            rich_help_panel=_JOBS,
+        _advanced(
+            None, "Allow Wake-on-LAN Jobs to use the host network. Helm value: `wakeOnLan.enabled`.", "--wake-on-lan"
         ),
     ] = False,
     notify_url: Annotated[
         str,
-        _flag(
-            _NOTIFY,
+        _advanced(
             "URL",
             "Post notifications to this URL. If it contains a token, use the environment variable or a file.",
             envvar="NOTIFY_URL",
         ),
     ] = "",
-    notify_url_file: Annotated[str, _flag(_NOTIFY, "FILE", "Read the URL from a file, such as a mounted Secret.")] = "",
+    notify_url_file: Annotated[str, _advanced("FILE", "Read the URL from a file, such as a mounted Secret.")] = "",
     notify_format: Annotated[
-        NotificationFormat, _flag(_NOTIFY, None, "The format that the receiver expects.")
+        NotificationFormat, _advanced(None, "The format that the receiver expects.")
     ] = NotificationFormat.JSON,
     prometheus_server: Annotated[
         list[str] | None,
-        _flag(
-            _SCHEDULES,
+        _advanced(
             "NAME=URL",
             "A server that PrometheusSpotSchedules may query. Repeatable. Helm value: `prometheusSchedules.servers`.",
             show_default="none",
         ),
     ] = None,
     prometheus_credentials: Annotated[
-        str,
-        _flag(_SCHEDULES, "DIR", "Read a server's ca.crt, and its token or username and password, from DIR/NAME."),
+        str, _advanced("DIR", "Read a server's ca.crt, and its token or username and password, from DIR/NAME.")
     ] = "",
     ups_server: Annotated[
         list[str] | None,
-        _flag(
-            _UPS,
+        _advanced(
             "HOST:PORT[=DIR]",
             "A NUT server that pools may use. DIR has the files username and password, and the name that pools give as "
             "`secretName`. Repeatable. Helm value: `ups.servers`.",
@@ -286,9 +258,9 @@ def manager(
 ) -> None:
     """Run the operator until it receives SIGTERM. The Helm chart runs this command for you.
 
-    An ADDRESS is HOST:PORT, or :PORT for all interfaces. An empty address disables that server. A DURATION is a number
-    of seconds, or has units, such as 1m30s. Each setting also has an environment variable, for example
-    HOMELAB_AUTOSCALER_JOB_TIMEOUT for --job-timeout.
+    A DURATION is a number of seconds, or has units, such as 1m30s. Each setting also has an environment variable, for
+    example HOMELAB_AUTOSCALER_JOB_TIMEOUT for --job-timeout. Advanced settings are listed in
+    docs/reference/settings.md, and advanced flags in docs/reference/cli.md.
 
     Exit codes: 0 after a requested stop, 1 if the operator cannot continue, 2 if a flag or the kubeconfig is invalid.
 

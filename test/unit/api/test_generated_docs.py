@@ -116,3 +116,4 @@ def test_settings_page_lists_every_setting_with_default(generator):
     assert "| `--job-timeout` | 5m0s |" in page
     assert "| `--max-attempts` | 3 |" in page
     assert "A boot may take 12m10s" in page
+    assert page.index("| `--max-attempts`") < page.index("## Advanced settings") < page.index("| `--monitor-poll`")

@@ -1,9 +1,12 @@
 from __future__ import annotations
 
+import re
+
 import pytest
 import typer
 from typer.testing import CliRunner
 
+from homelab_autoscaler.cli.commands import manager
 from homelab_autoscaler.cli.errors import CommandExitCode, UsageError
 from homelab_autoscaler.cli.settings_flags import flag_name, read_settings, with_settings_flags
 from homelab_autoscaler.settings import Settings
@@ -28,11 +31,20 @@ def app(received):
 
 
 @pytest.mark.requirement("CLAIM-126")
-def test_help_lists_flag_of_every_setting(app):
-    text = CliRunner().invoke(app, ["--help"], env={"COLUMNS": "400", "TERMINAL_WIDTH": "400"}).stdout
+def test_every_setting_has_a_flag_even_if_the_help_omits_it(app, received):
+    result = CliRunner().invoke(app, [f"{flag_name(name)}=1" for name in Settings.model_fields])
 
-    missing = [name for name in Settings.model_fields if f"{flag_name(name)} " not in text]
-    assert missing == []
+    assert result.exit_code == 0
+    assert received["settings"] == dict.fromkeys(Settings.model_fields, "1")
+
+
+def test_manager_help_shows_at_most_20_flags_and_names_the_reference():
+    text = CliRunner().invoke(manager.app, ["--help"]).stdout
+
+    shown = set(re.findall(r"^  (?:-\w, )?(--[a-z-]+)", text, re.MULTILINE)) - {"--help"}
+    assert {"--dry-run", "--namespace", "--job-timeout"} <= shown
+    assert len(shown) <= 20
+    assert "docs/reference/settings.md" in text
 
 
 def test_command_receives_settings_flags_and_its_own_options(app, received):
