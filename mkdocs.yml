@@ -120,6 +120,7 @@ nav:
       - reference/cli.md
       - reference/helm-values.md
       - reference/api.md
+      - reference/annotations.md
       - reference/reasons.md
       - reference/settings.md
       - reference/metrics.md

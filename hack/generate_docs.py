@@ -1,4 +1,4 @@
-"""Generate the reference pages in docs/: decision tables, state machine, API, settings and metrics.
+"""Generate the reference pages in docs/: decision tables, state machine, API, annotations, settings and metrics.
 
 Usage: generate_docs.py [--check]
 
@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 from reference_pages import DOCS
+from reference_pages.annotations import annotations_page
 from reference_pages.api_reference import api_page
 from reference_pages.decision_tables import decision_table_page, schedule_table_page
 from reference_pages.metrics import metrics_page
@@ -24,6 +25,7 @@ def rendered() -> dict[str, str]:
         "design/decision-rules.md": decision_table_page(),
         "design/schedule-rules.md": schedule_table_page(),
         "design/state-machine.md": state_machine_page(),
+        "reference/annotations.md": annotations_page(),
         "reference/api.md": api_page(),
         "reference/settings.md": settings_page(),
         "reference/metrics.md": metrics_page(),

@@ -1,7 +1,7 @@
 """Names of the labels, annotations, finalizers and taints that the operator writes or reads.
 
-The operator's own keys have a recognizable prefix, so it can clean them up without touching other keys. The API
-reference publishes the docstrings of the keys that users need.
+The operator's own keys have a recognizable prefix, so it can clean them up without touching other keys. The reference
+pages publish the docstrings. The key of a JSON annotation is in its record class, in `homelab_autoscaler.slot`.
 """
 
 from __future__ import annotations
@@ -48,8 +48,6 @@ LABEL_RECLAIM_AGENT: Final = "5spot.finos.org/reclaim-agent"
 """On nodes that can be reclaimed by starting a process. The agent's DaemonSet selects this label."""
 RECLAIM_AGENT_ENABLED: Final = "enabled"
 """Value of `LABEL_RECLAIM_AGENT`."""
-ANNOTATION_AGENT_ENABLED_BY: Final = f"{GROUP}/agent-enabled-by"
-"""On a node with the agent's label: the namespace of the operator that set it. Other installations keep the label."""
 
 JOB_TYPE_STARTUP: Final = "startup"
 """A Job that powers a machine on."""
@@ -75,18 +73,12 @@ FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"
 # Annotations on CRDs and Groups
 ANNOTATION_SCHEMA: Final = f"{OPERATOR_DOMAIN}/schema"
 """On the project's CRDs: the schema revision, which increases whenever their fields change."""
-ANNOTATION_FREEZE: Final = f"{GROUP}/freeze"
-"""Set by users on a Group to pause power operations, drains and cordons.
-
-The value is an RFC 3339 end time, or JSON with `until`, `since` and `reason`. An invalid value freezes the pool until
-it is corrected or removed.
-"""
 ANNOTATION_UPS_RESUME: Final = f"{GROUP}/ups-resume"
 """On a Group, set to its `status.ups.unreachableSince`: end the power cut although the UPS cannot be read."""
 
-# Annotations on slots and NodeReclaims
+# Annotations on slots
 ANNOTATION_LOCK: Final = f"{OPERATOR_DOMAIN}/operation-lock"
-"""On a slot: the operation that holds its lock. To lock a slot from your own tool, set all four lock annotations."""
+"""`scale-up` or `scale-down`: the operation that holds the lock. To lock a slot yourself, set the next three too."""
 ANNOTATION_LOCK_OWNER: Final = f"{OPERATOR_DOMAIN}/lock-owner"
 """Who holds the lock. The operator writes `<identity>/<leaseTransitions>`."""
 ANNOTATION_LOCK_TIMESTAMP: Final = f"{OPERATOR_DOMAIN}/lock-timestamp"
@@ -94,45 +86,17 @@ ANNOTATION_LOCK_TIMESTAMP: Final = f"{OPERATOR_DOMAIN}/lock-timestamp"
 ANNOTATION_LOCK_TIMEOUT: Final = f"{OPERATOR_DOMAIN}/lock-timeout"
 """Seconds after its timestamp at which the lock expires, as a plain number such as `300`."""
 ANNOTATION_LOCK_LEASE: Final = f"{GROUP}/lock-lease"
-"""`<uid>/<lock-owner>`: the leader election Lease of the lock's owner. Leaders of the same Lease can be ordered."""
+"""`<uid>/<lock-owner>`: the leader election Lease of the lock's owner. A later leader can take the lock at once."""
 ANNOTATION_LOCK_FIRST_SEEN: Final = f"{GROUP}/lock-first-seen"
 """For a lock without a valid expiry: when it was first seen (RFC 3339) and its fingerprint (eight hex digits)."""
 ANNOTATION_SHUTDOWN_SEQUENCE: Final = f"{GROUP}/shutdown-sequence"
-"""Sequence number for the name of the slot's next shutdown Job. It increases whenever a shutdown takes the lock."""
-ANNOTATION_SHUTDOWN_RECORD: Final = f"{GROUP}/shutdown-record"
-"""JSON: the shutdown Jobs unsuspended in the last hour, and the attempts to shut down a machine without a claim."""
-ANNOTATION_PENDING_SHUTDOWN: Final = f"{GROUP}/pending-shutdown"
-"""JSON: the pending shutdown. It names the last committed claim and whether a shutdown has confirmed power off."""
-ANNOTATION_POWERED_ON: Final = f"{GROUP}/power-on-record"
-"""JSON: who powered the machine on, or that it is off."""
+"""The number in the name of the slot's latest shutdown Job, `<slot>-shutdown-<number>`. A number is never reused."""
 ANNOTATION_RETURN_UNTIL: Final = f"{GROUP}/return-until"
 """Until when a machine returned after a reclaim stays on without a claim, in RFC 3339 format."""
-ANNOTATION_LAST_RECLAIM: Final = f"{GROUP}/last-reclaim"
-"""The last handled reclaim request (node UID and request time), used to detect duplicates."""
-ANNOTATION_RECLAIMED_NODE_NAME: Final = f"{GROUP}/reclaimed-node-name"
-"""On a NodeReclaim: the name of the slot's node, so that the node can be uncordoned even if the slot is deleted."""
-ANNOTATION_ENDED_BY_OPERATOR: Final = f"{GROUP}/ended-by-operator"
-"""On a NodeReclaim: the operator is deleting it, so the owner has not returned the machine."""
-ANNOTATION_LEAVE_ATTEMPTS: Final = f"{GROUP}/leave-attempts"
-"""On a NodeReclaim: the number of attempts to run `reclaimPodSpec`, or `done`."""
-LEAVE_ATTEMPTS_DONE: Final = "done"
-"""Value of `ANNOTATION_LEAVE_ATTEMPTS` once the Job has succeeded."""
-ANNOTATION_MACHINE_IDENTITY: Final = f"{GROUP}/machine-identity"
-"""JSON: the identifiers that the machine reported when it last became ready. Detects another machine with its name."""
-ANNOTATION_REMEMBERED_NODE: Final = f"{GROUP}/remembered-node"
-"""On a slot, JSON: the labels, taints, annotations and resources of its last ready node. Remove it to forget them."""
-ANNOTATION_LOCAL_STORAGE: Final = f"{GROUP}/local-storage"
-"""JSON: the sign of node-local storage last found on the machine's node. `nodeObjects: Auto` keeps such a node."""
 ANNOTATION_LAST_ADDRESS: Final = f"{GROUP}/last-address"
 """For Wake-on-LAN slots: the machine's IP address when it was last ready. Packets are sent to that subnet."""
-ANNOTATION_POWER_DEVICES: Final = f"{GROUP}/power-devices"
-"""Digests of the power devices that the slot has been using. It keeps them if another slot refers to them too."""
-ANNOTATION_SHARED_DEVICES: Final = f"{GROUP}/shared-devices"
-"""Power devices that another slot used while its machine may have been on. Remove it to confirm the slot's devices."""
 ANNOTATION_PROBE: Final = f"{GROUP}/probe"
 """Set by users on a slot. Each new value queries the power device. A value that starts with `debug-` also logs it."""
-ANNOTATION_PROBE_RESULT: Final = f"{GROUP}/probe-record"
-"""JSON: the last power state query and its result."""
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 """On a slot or claim, set to its UID: stop waiting for the power-off. The machine may stay on."""
 ANNOTATION_FORCE_DRAIN: Final = f"{GROUP}/force-drain"
@@ -142,43 +106,24 @@ On a claim, the value is `true`. On a slot without a claim, it is the name of th
 """
 ANNOTATION_MIGRATED: Final = f"{GROUP}/migrated"
 """Set by `manifests migrate`, so that a new slot or claim is taken over. On a claim, the value is its earlier phase."""
-ANNOTATION_MANUAL_REQUEST: Final = f"{GROUP}/manual-request"
-"""The UID of a manual claim without an end. If that claim fails, the operator claims the machine again."""
-ANNOTATION_SHED_CLAIM: Final = f"{GROUP}/shed-claim"
-"""On a slot, JSON: the claim that is created again after a power cut. Remove it to leave the machine off."""
-ANNOTATION_MAINTENANCE: Final = f"{GROUP}/maintenance-record"
-"""JSON: since when the machine is off, and how its last maintenance wake ended."""
-ANNOTATION_WAKE_BACKOFF: Final = f"{GROUP}/wake-backoff"
-"""On a slot, JSON: the pods that have wasted boots, and when they may wake the machine again. Remove it to reset."""
-ANNOTATION_MOVED_PODS: Final = f"{GROUP}/moved-pods"
-"""On a slot, JSON: when wake on demand last moved pods off the machine or gave that up, and their controllers."""
-OPERATOR_ONLY_ANNOTATIONS: Final = (
-    ANNOTATION_WAKE_BACKOFF,
-    ANNOTATION_SHED_CLAIM,
-    ANNOTATION_MANUAL_REQUEST,
-    ANNOTATION_REMEMBERED_NODE,
-    ANNOTATION_MAINTENANCE,
-    ANNOTATION_POWERED_ON,
-    ANNOTATION_PENDING_SHUTDOWN,
-    ANNOTATION_SHUTDOWN_RECORD,
-    ANNOTATION_LAST_RECLAIM,
-    ANNOTATION_POWER_DEVICES,
-    ANNOTATION_SHARED_DEVICES,
-    ANNOTATION_MOVED_PODS,
-)
-"""Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
+
+# Annotations on NodeReclaims
+ANNOTATION_RECLAIMED_NODE_NAME: Final = f"{GROUP}/reclaimed-node-name"
+"""The name of the slot's node, so that the node can be uncordoned even if the slot is deleted."""
+ANNOTATION_ENDED_BY_OPERATOR: Final = f"{GROUP}/ended-by-operator"
+"""The operator is deleting it, so the owner has not returned the machine."""
+ANNOTATION_LEAVE_ATTEMPTS: Final = f"{GROUP}/leave-attempts"
+"""The number of attempts to run `reclaimPodSpec`, or `done`."""
+LEAVE_ATTEMPTS_DONE: Final = "done"
+"""Value of `ANNOTATION_LEAVE_ATTEMPTS` once the Job has succeeded."""
 
 # Annotations on claims
 ANNOTATION_END_REASON: Final = f"{GROUP}/end-reason"
 """Set before deleting a claim. It becomes the reason of the `completed` phase. Defaults to DeletedByHand."""
 ANNOTATION_FAILURE_ACKNOWLEDGED_AT: Final = f"{GROUP}/failure-acknowledged-at"
-"""Cluster Autoscaler has requested the deletion of this failed instance, so it is no longer listed."""
-ANNOTATION_POWER_CYCLE_TEST: Final = f"{GROUP}/power-test"
-"""On a slot, JSON: end time, initial state and user of a power cycle test."""
+"""When Cluster Autoscaler deleted the instance of this failed claim. The provider no longer reports it."""
 ANNOTATION_RESTORED_AFTER_TEST: Final = f"{GROUP}/restored-after-test"
-"""On a claim: `true` if the operator created the claim to replace one that the test released."""
-ANNOTATION_PAUSED_TIMERS: Final = f"{GROUP}/paused-timers"
-"""JSON: until when the claim's timers are paused, and how much of its startup time was left."""
+"""`true` if the operator created the claim to replace one that `power test` released."""
 ANNOTATION_HANDOVER_FROM: Final = f"{GROUP}/handover-from"
 """On a claim from a handover or a renewal: the UID of the active claim that it replaces, or empty if none."""
 ANNOTATION_WAKE_TEMPLATES: Final = f"{GROUP}/wake-templates"
@@ -202,7 +147,9 @@ ANNOTATION_UNSUSPEND_TOKEN: Final = f"{GROUP}/unsuspend-token"
 ANNOTATION_UNSUSPENDED_AT: Final = f"{GROUP}/unsuspended-at"
 """On the pod template: when the Job was unsuspended (RFC 3339). Used for timeouts if the Job has no start time."""
 
-# Annotations, taints and provider ID on core Nodes
+# Annotations on nodes
+ANNOTATION_AGENT_ENABLED_BY: Final = f"{GROUP}/agent-enabled-by"
+"""On a node with the agent's label: the namespace of the operator that set it. Other installations keep the label."""
 ANNOTATION_CORDONED_BY: Final = f"{GROUP}/cordoned-by"
 """`drain`, `reclaim` or `schedule`: the operator cordoned the node. Only set if the node was schedulable before."""
 ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR: Final = f"{GROUP}/scale-down-disabled-by-operator"
@@ -213,6 +160,8 @@ ANNOTATION_APPLIED_NODE_LABELS: Final = f"{GROUP}/applied-node-labels"
 """The keys from `nodeLabels` that the operator has applied, sorted and separated by commas."""
 ANNOTATION_APPLIED_NODE_ANNOTATIONS: Final = f"{GROUP}/applied-node-annotations"
 """The same for `nodeAnnotations`."""
+
+# Taints and provider ID on nodes
 TAINT_DRAINING: Final = f"{GROUP}/draining"
 """NoSchedule, while a node is drained before shutdown. Its `timeAdded` is the start of the drain."""
 TAINT_RECLAIMED: Final = f"{GROUP}/reclaimed"

@@ -1,4 +1,4 @@
-"""Renders the API reference from the API types, the enums and the label and annotation keys."""
+"""Renders the API reference from the API types, the enums and the label and taint keys."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ if TYPE_CHECKING:
 
 ENUMS = (ClaimPhase, SlotPhase, Call, GroupHealth, ReclaimPhase, ReclaimSource, MachinePhase, Mode, Direction)
 """The enums whose values this page explains."""
-ENUM_LINKS: dict[type[StrEnum], str] = {
+ENUM_LINKS: dict[type, str] = {
     **{enum_type: f"#{enum_type.__name__.lower()}" for enum_type in ENUMS},
     DisplayStatus: "../concepts/machine-status.md",
     Reason: "reasons.md",
 }
 KEY_MODULES = (names, scheduled_machine)
-"""The modules that define the keys of labels, annotations, taints and finalizers."""
+"""The modules that define the keys of labels, taints and finalizers."""
 USER_KEYS = frozenset(
     {
         "LABEL_GROUP",
@@ -47,17 +47,6 @@ USER_KEYS = frozenset(
         "LABEL_NODE",
         "LABEL_NODECLAIM",
         "LABEL_LAN",
-        "ANNOTATION_FREEZE",
-        "ANNOTATION_PROBE",
-        "ANNOTATION_ABANDON",
-        "ANNOTATION_LOCK",
-        "ANNOTATION_LOCK_OWNER",
-        "ANNOTATION_LOCK_TIMESTAMP",
-        "ANNOTATION_LOCK_TIMEOUT",
-        "ANNOTATION_RECLAIM_REQUESTED",
-        "ANNOTATION_RECLAIM_REASON",
-        "ANNOTATION_OVERRIDE",
-        "ANNOTATION_OUTSIDE_WINDOW",
         "TAINT_DRAINING",
         "TAINT_RECLAIMED",
         "TAINT_RETURNING",
@@ -83,7 +72,9 @@ use RFC 3339.
 ## Enum values
 
 {{enums}}
-## Labels, annotations, taints and finalizers
+## Labels, taints and finalizers
+
+Annotations have [their own page](annotations.md).
 
 {{keys}}"""
 
@@ -144,7 +135,7 @@ def _field_rows(
         type_name = f"[`{child.__name__}`](#{child.__name__.lower()})" if child and is_shared else _type_name(field)
         # Users do not write a status, so its defaults and limits are of no use to them.
         constraints = [] if is_status else _constraints(field, required=name in schema.get("required", []))
-        description = " ".join([_table_cell(field["description"]), *constraints])
+        description = " ".join([table_cell(field["description"]), *constraints])
         yield f"| `{prefix}{name}` | {type_name}{' list' if list_suffix else ''} | {description} |"
         if child is not None and not is_shared:
             yield from _field_rows(child, f"{prefix}{name}{list_suffix}.", shared, is_status=is_status)
@@ -182,11 +173,12 @@ def _format_default(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _table_cell(text: str) -> str:
+def table_cell(text: str) -> str:
+    """Return the text as one line that is safe in a Markdown table."""
     return " ".join(text.split()).replace("|", "\\|")
 
 
-def _attribute_docstrings(body: list[ast.stmt]) -> dict[str, str]:
+def attribute_docstrings(body: list[ast.stmt]) -> dict[str, str]:
     """Return the attribute docstrings in a class or module body, by attribute name."""
     docstrings = {}
     for statement, following in pairwise(body):
@@ -199,10 +191,15 @@ def _attribute_docstrings(body: list[ast.stmt]) -> dict[str, str]:
     return docstrings
 
 
-def _enum_section(enum_type: type[StrEnum]) -> str:
-    (tree,) = ast.parse(inspect.getsource(enum_type)).body
+def member_docstrings(cls: type) -> dict[str, str]:
+    """Return the docstrings of a class's fields or enum members, by name."""
+    (tree,) = ast.parse(inspect.getsource(cls)).body
     assert isinstance(tree, ast.ClassDef)
-    docstrings = _attribute_docstrings(tree.body)
+    return attribute_docstrings(tree.body)
+
+
+def _enum_section(enum_type: type[StrEnum]) -> str:
+    docstrings = member_docstrings(enum_type)
     values = (f"- `{entry.value}`: {docstrings[entry.name]}" for entry in enum_type)
     return "\n".join([f"### `{enum_type.__name__}`", "", *values, ""])
 
@@ -211,11 +208,11 @@ def _keys_section() -> str:
     rows = ["| Key | Type | Description |", "|---|---|---|"]
     other_keys = set()
     for module in KEY_MODULES:
-        for name, text in _attribute_docstrings(ast.parse(inspect.getsource(module)).body).items():
+        for name, text in attribute_docstrings(ast.parse(inspect.getsource(module)).body).items():
             value = getattr(module, name)
             if name in USER_KEYS:
-                rows.append(f"| `{value}` | {name.split('_')[0].lower()} | {_table_cell(text)} |")
-            elif isinstance(value, str) and "/" in value:
+                rows.append(f"| `{value}` | {name.split('_')[0].lower()} | {table_cell(text)} |")
+            elif isinstance(value, str) and "/" in value and not name.startswith("ANNOTATION_"):
                 other_keys.add(value)
     introduction = "The operator also writes or reads these keys. You do not need to set them."
     return "\n".join([*rows, "", introduction, "", "```text", *sorted(other_keys), "```", ""])

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.lookup import find_pool
@@ -84,5 +83,5 @@ def _set_freeze_annotation(client: Client, group: Group, value: str | None) -> N
 
     The UID in the patch makes it fail if the pool was deleted and re-created with the same name.
     """
-    metadata = {"uid": group.uid, "annotations": {names.ANNOTATION_FREEZE: value}}
+    metadata = {"uid": group.uid, "annotations": {Freeze.annotation: value}}
     client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))

@@ -25,7 +25,7 @@ def forget_shed_claim(actor: Actor, slot: Node) -> bool:
     """Discard the slot's shed claim. Return whether there was one."""
     if (record := ShedClaim.read(slot)) is None:
         return False
-    patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_SHED_CLAIM: None}}})
+    patch = MergePatch({"metadata": {"annotations": {ShedClaim.annotation: None}}})
     try:
         actor.client.patch(Node, slot.name, slot.namespace, patch)
     except ForbiddenError:

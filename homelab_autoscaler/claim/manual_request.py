@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.slot.manual_request import ManualRequest
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -27,7 +27,7 @@ def is_open_ended(claim: NodeClaim) -> bool:
 
 def carries_request(slot: Node, claim: NodeClaim) -> bool:
     """Return whether the slot has a manual request, and this claim carries it."""
-    is_named = slot.metadata.annotations.get(names.ANNOTATION_MANUAL_REQUEST) == claim.uid
+    is_named = ManualRequest.read(slot) == ManualRequest(claim.uid)
     has_ended_request = claim.phase is ClaimPhase.COMPLETED or claim.status.reason is Reason.EMERGENCY_RECLAIM
     return is_named and is_open_ended(claim) and not has_ended_request
 

@@ -12,15 +12,9 @@ from homelab_api import names
 from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import Group, Node, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.jobs.command import PROBE_TIMEOUT_SECONDS
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.lifecycle.power_status.probes import (
-    MAC_PROBE_PREFIX,
-    ProbeRecord,
-    ProbeResult,
-    is_debug_request,
-    probe_job_name,
-)
+from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX, is_debug_request, probe_job_name
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord, ProbeResult
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
@@ -120,7 +114,7 @@ def _current_request(slot: Node, request_id: str) -> str | None:
 
 def _has_started(slot: Node, request_id: str) -> bool:
     # The operator copies the request ID when it starts the probe.
-    return ProbeRecord.read(slot).trigger in {request_id, _current_request(slot, request_id)}
+    return ProbeRecord.read(slot).request in {request_id, _current_request(slot, request_id)}
 
 
 def probe_in_all_namespaces(

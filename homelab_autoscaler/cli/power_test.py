@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import typer
 
-from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason, SlotCondition
@@ -34,11 +33,11 @@ from homelab_autoscaler.doctor.power_cycle import (
     startup_steps,
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
 from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, PowerTest
+from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
@@ -151,7 +150,7 @@ class PowerCycleRunner:
 
     def _annotate_slot(self, annotation: PowerTest | None) -> None:
         value = annotation.serialize() if annotation else None
-        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: value}}})
+        patch = MergePatch({"metadata": {"annotations": {PowerTest.annotation: value}}})
         self._slot = self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
 
     def _create_claim(self) -> NodeClaim:

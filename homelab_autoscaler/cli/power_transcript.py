@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
     from homelab_autoscaler.runtime import Client, Clock
+    from homelab_autoscaler.slot.probe_record import ProbeResult
 
 _MAX_LOG_BYTES: Final = 128 * 1024
 

@@ -18,8 +18,7 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
-from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
@@ -58,10 +57,7 @@ class PowerCycleTestReconciler:
                 restored = self._restore_claim(snapshot, slot, source, read_at)
                 if not restored:
                     return Result(requeue_after=self._deps.settings.retry_interval)
-        patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: None}})
-        if test is None and is_under_test(slot):
-            message = f"annotation {names.ANNOTATION_POWER_CYCLE_TEST} had an invalid value, so it was removed"
-            self._deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
+        patch_slot_records(self._deps.client, self._deps.recorder, slot, PowerTest.changes(slot, None))
         return Result()
 
     def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, source: ClaimSource, read_at: float) -> bool:

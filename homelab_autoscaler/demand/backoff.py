@@ -6,22 +6,19 @@ the pods of each template. When the claim ends, those outcomes turn into backoff
 
 from __future__ import annotations
 
-import json
-import re
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from datetime import datetime, timedelta
-from enum import IntEnum
-from typing import TYPE_CHECKING, Final, NamedTuple, Self
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.wake_backoff import TEMPLATE_KEY, TemplateBackoff, WakeBackoff, WakeOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
@@ -34,25 +31,6 @@ _MAX_BACKOFFS: Final = 32
 _TOLERATED_TEMPLATES: Final = 2
 """How many different templates of a namespace may waste a boot in a row before the whole namespace backs off."""
 _ALL_TEMPLATES: Final = "*"
-_KEY: Final = re.compile(r"[-a-z0-9]{1,63}/(\*|[0-9a-f]{1,16})")
-
-
-class WakeOutcome(IntEnum):
-    """What became of the pods of one template after a machine was woken for them. The highest one seen is kept."""
-
-    UNUSED = 0
-    """No pod has started on the machine, for example because the pod was deleted or scheduled elsewhere."""
-    UNSCHEDULABLE = 1
-    RAN = 2
-    FAILED = 3
-    SUCCEEDED = 4
-
-
-class TemplateBackoff(NamedTuple):
-    """The number of wasted boots in a row, and the time before which the machine is not woken again."""
-
-    failures: int
-    until: datetime
 
 
 def template_key(pod: PodSummary) -> str:
@@ -68,7 +46,7 @@ def list_templates(pods: Iterable[PodSummary]) -> str:
 def templates_of(claim: NodeClaim) -> list[str]:
     """Return the keys of the templates for which the claim was created. Empty if it is not for pending pods."""
     keys = claim.metadata.annotations.get(names.ANNOTATION_WAKE_TEMPLATES, "").split(",", _MAX_TEMPLATES)
-    return [key for key in keys if _KEY.fullmatch(key)]
+    return [key for key in keys if TEMPLATE_KEY.fullmatch(key)]
 
 
 def settled_at(claim: NodeClaim, settings: Settings) -> datetime | None:
@@ -77,61 +55,15 @@ def settled_at(claim: NodeClaim, settings: Settings) -> datetime | None:
     return ready_at and ready_at + timedelta(seconds=settings.wake_settle_time)
 
 
-@dataclass(frozen=True, slots=True)
-class WakeBackoff:
-    """The content of a slot's `ANNOTATION_WAKE_BACKOFF`.
-
-    Attributes:
-        claim_uid: The claim that `outcomes` belongs to, or "".
-        outcomes: The outcome so far, by `template_key`.
-        backoffs: By `template_key`, or by `namespace/*` for a whole namespace. An entry outlasts its `until`, so that
-            the next delay is longer.
-    """
-
-    claim_uid: str = ""
-    outcomes: Mapping[str, WakeOutcome] = field(default_factory=dict)
-    backoffs: Mapping[str, TemplateBackoff] = field(default_factory=dict)
-
-    @classmethod
-    def read(cls, slot: Node) -> Self:
-        """Return the slot's record. A missing or invalid annotation gives an empty one."""
-        try:
-            body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_WAKE_BACKOFF])
-            outcomes = {key: WakeOutcome[name] for key, name in body["outcomes"].items() if _KEY.fullmatch(key)}
-            backoffs = {
-                key: TemplateBackoff(failures, until)
-                for key, entry in body["backoffs"].items()
-                if _KEY.fullmatch(key)
-                and (failures := annotation_values.read_count(entry["failures"]))
-                and (until := annotation_values.read_time(entry["until"]))
-            }
-            return cls(annotation_values.read_text(body["claim"]) or "", outcomes, backoffs)
-        except (AttributeError, KeyError, TypeError, ValueError):
-            return cls()
-
-    def serialize(self) -> str | None:
-        """Return the value of the annotation, or None for an empty record."""
-        if not (self.outcomes or self.backoffs):
-            return None
-        backoffs = {
-            key: {"failures": entry.failures, "until": format_time(entry.until)} for key, entry in self.backoffs.items()
-        }
-        outcomes = {key: outcome.name for key, outcome in self.outcomes.items()}
-        return json.dumps({"claim": self.claim_uid, "outcomes": outcomes, "backoffs": backoffs}, sort_keys=True)
-
-    def active(self, now: datetime) -> dict[str, TemplateBackoff]:
-        """Return the backoffs that delay a boot now."""
-        return {key: entry for key, entry in self.backoffs.items() if now < entry.until}
-
-    def why_excluded(self, pod: PodSummary, now: datetime) -> Rejection | None:
-        """Return why the machine is not woken for the pod now, or None."""
-        causes = {template_key(pod): "pods like this one", _namespace_key(pod.namespace): "pods of this namespace"}
-        found = [(entry.until, cause) for key, cause in causes.items() if (entry := self.backoffs.get(key))]
-        until, cause = max(found, default=(now, ""))
-        if until <= now:
-            return None
-        because = f"it was woken for {cause} that failed or did not run"
-        return Rejection(RejectionCause.BACKOFF, f"is in backoff until {format_time(until)}, because {because}")
+def backoff_rejection(record: WakeBackoff, pod: PodSummary, now: datetime) -> Rejection | None:
+    """Return why the machine is not woken for the pod now, or None."""
+    causes = {template_key(pod): "pods like this one", _namespace_key(pod.namespace): "pods of this namespace"}
+    found = [(entry.until, cause) for key, cause in causes.items() if (entry := record.backoffs.get(key))]
+    until, cause = max(found, default=(now, ""))
+    if until <= now:
+        return None
+    because = f"it was woken for {cause} that failed or did not run"
+    return Rejection(RejectionCause.BACKOFF, f"is in backoff until {format_time(until)}, because {because}")
 
 
 def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeBackoff:
@@ -164,7 +96,7 @@ def _observe(
     outcomes = dict(record.outcomes)
     for pod, outcome in seen:
         if (key := template_key(pod)) in outcomes and not pod.deleting:
-            outcomes[key] = max(outcomes[key], outcome)
+            outcomes[key] = max(outcomes[key], outcome, key=list(WakeOutcome).index)
     return replace(record, outcomes=outcomes)
 
 
@@ -191,7 +123,7 @@ def _adjust_outcomes(
         return replace(record, outcomes={key: entry for key, entry in record.outcomes.items() if entry not in ignored})
     if now - claim.status.ready_at > group.spec.wake_on_demand.idle_timeout + timedelta(seconds=settings.wake_backoff):
         # The machine was in use for so long that a failed pod does not cause frequent boots.
-        kept = {
+        kept: dict[str, WakeOutcome] = {
             key: WakeOutcome.RAN if entry is WakeOutcome.FAILED else entry for key, entry in record.outcomes.items()
         }
         return replace(record, outcomes=kept)

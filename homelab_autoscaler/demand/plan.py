@@ -26,7 +26,13 @@ from homelab_autoscaler.claim.availability import (
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at, slot_rank
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
-from homelab_autoscaler.demand.backoff import WakeBackoff, current_record, list_templates, settled_at, templates_of
+from homelab_autoscaler.demand.backoff import (
+    backoff_rejection,
+    current_record,
+    list_templates,
+    settled_at,
+    templates_of,
+)
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
@@ -53,6 +59,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 _ALREADY_ON: Final = Rejection(
     RejectionCause.ALREADY_ON, "is already on, but the scheduler has not placed the pod there"
@@ -261,7 +268,7 @@ class WakePlanner:
         return {name: record for name, record in records.items() if record.active(self._now)}
 
     def _pending_pod(self, pod: PodSummary) -> PendingPod:
-        reasons = ((name, record.why_excluded(pod, self._now)) for name, record in self._backed_off.items())
+        reasons = ((name, backoff_rejection(record, pod, self._now)) for name, record in self._backed_off.items())
         ignoring = (slot for group in self._pools if is_ignored(pod, group) for slot in self._view.slots_of(group))
         excluded = {name: why for name, why in reasons if why} | {self._name(slot): _IGNORED for slot in ignoring}
         return PendingPod(pod, self._view.storage.needs_of(pod), excluded)

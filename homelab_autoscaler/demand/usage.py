@@ -149,7 +149,7 @@ class Usage:
         return [
             record
             for key, record in self._releases.items()
-            if key == key_of(slot) or (requested_at is not None and record.at <= requested_at)
+            if key == key_of(slot) or (requested_at is not None and record.recorded_at <= requested_at)
         ]
 
     @cached_property

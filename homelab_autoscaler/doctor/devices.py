@@ -12,8 +12,8 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1.node import MeterRecord
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids, wake_on_lan_mac
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
+from homelab_autoscaler.slot.probe_record import ProbeOutcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

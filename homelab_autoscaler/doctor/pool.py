@@ -11,10 +11,11 @@ from homelab_api.fivespot.v1beta1 import MachineCondition
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
-from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE, StorageReason
+from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import find_agent_problem
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.local_storage import StorageReason
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

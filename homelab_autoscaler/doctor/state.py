@@ -17,7 +17,6 @@ from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
-from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import ACTION_ACCOUNTS, LEADER_LEASE
@@ -27,13 +26,14 @@ from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.schedule.validation import K0SMOTRON
+from homelab_autoscaler.slot.record import operator_only_annotations
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
     from homelab_autoscaler.runtime import Client, Clock
+    from homelab_autoscaler.slot.probe_record import ProbeResult
 
 _ADMISSION_GROUP: Final = "admissionregistration.k8s.io"
 
@@ -204,7 +204,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
             for namespace in target.namespaces
         },
         policy_errors={
-            namespace: _test_admission(client, Node, namespace, OPERATOR_ONLY_ANNOTATIONS)
+            namespace: _test_admission(client, Node, namespace, operator_only_annotations())
             for namespace in target.namespaces
         },
         enforced_policies=_read_if_permitted(lambda: _read_enforced_policies(client)),

@@ -10,10 +10,7 @@ Treating a corrupted annotation as empty would be unsafe:
 The safest value is therefore derived from what is still known, such as the slot's Jobs and claims. Each repair has a
 message that shows the old value.
 
-Some annotations are not repaired here. An unparsable lock is respected until it expires, an unparsable pending shutdown
-counts as pending, and an unparsable record of local storage keeps the Node until the machine next runs.
 `invalid_annotations.py` reports the values that are not repaired.
-`node/memory.py` rebuilds an unparsable remembered node from the Node.
 """
 
 from __future__ import annotations
@@ -29,7 +26,7 @@ from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
-from homelab_autoscaler.slot.shutdown_record import ShutdownPhase, ShutdownRecord
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -121,7 +118,7 @@ def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> Annot
     The operator writes the record together with the first sequence number and never removes it. If a slot has a
     sequence number but no record, something else has removed the record.
     """
-    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)
+    raw = snapshot.slot.metadata.annotations.get(ShutdownRecord.annotation)
     jobs = sorted(_shutdown_jobs(snapshot), key=lambda job: (job.metadata.creation_timestamp or snapshot.now, job.name))
     highest_used = _highest_sequence(snapshot.slot, (job.name for job in jobs))
     if raw is None and shutdown_sequence(snapshot.slot) == 0 and highest_used == 0:
@@ -130,12 +127,10 @@ def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> Annot
         return None
     problem = _describe_value(raw)
     message = (
-        f"annotation {names.ANNOTATION_SHUTDOWN_RECORD} {problem}, so it was rebuilt from the {len(jobs)} existing "
+        f"annotation {ShutdownRecord.annotation} {problem}, so it was rebuilt from the {len(jobs)} existing "
         "shutdown Jobs"
     )
-    return AnnotationRepair(
-        names.ANNOTATION_SHUTDOWN_RECORD, _record_from_jobs(jobs, snapshot, settings).serialize(), message
-    )
+    return AnnotationRepair(ShutdownRecord.annotation, _record_from_jobs(jobs, snapshot, settings).serialize(), message)
 
 
 def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Settings) -> ShutdownRecord:
@@ -152,12 +147,12 @@ def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Setting
     # Attempts for a claim are counted on that claim, so the record counts only the others.
     claimless_jobs = [job for job in jobs if _requesting_claim_uid(job, snapshot.slot) == ""]
     record = ShutdownRecord(
-        start_times=tuple(at for at in creation_times if window_start < at <= snapshot.now),
+        recent_start_times=tuple(at for at in creation_times if window_start < at <= snapshot.now),
         attempts=len(claimless_jobs),
     )
     if claimless_jobs:
         last_at = claimless_jobs[-1].metadata.creation_timestamp or snapshot.now
-        record = replace(record, last_attempt_at=last_at, counted_job=claimless_jobs[-1].name)
+        record = replace(record, last_attempt_at=last_at, last_attempt_job_name=claimless_jobs[-1].name)
     if jobs:
         latest = jobs[-1]
         claim_uid = _requesting_claim_uid(latest, snapshot.slot)
@@ -165,7 +160,7 @@ def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Setting
             record,
             job_name=latest.name,
             claim_uid=claim_uid,
-            phase=ShutdownPhase.IDLE if latest.finished else ShutdownPhase.IN_PROGRESS,
+            in_progress=not latest.finished,
             ended_at=_finished_at(latest),
         )
     highest_existing = _highest_sequence(snapshot.slot, (job.name for job in jobs))

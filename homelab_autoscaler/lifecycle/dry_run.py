@@ -13,6 +13,8 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.slot.paused_timers import PausedTimers
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -33,12 +35,12 @@ _ALLOWED_RESOURCES: Final = frozenset(
 """The resources that may be created and patched. The reviews are questions to the API server, and store nothing."""
 _ALLOWED_FIELDS: Final[dict[str, tuple[tuple[str, ...], ...]]] = {
     f"groups.{names.GROUP}": (("status",),),
-    f"nodes.{names.GROUP}": (("status",), ("metadata", "annotations", names.ANNOTATION_SHUTDOWN_RECORD)),
+    f"nodes.{names.GROUP}": (("status",), ("metadata", "annotations", ShutdownRecord.annotation)),
     f"nodeclaims.{names.GROUP}": (
         ("status", "conditions"),
         ("status", "observedGeneration"),
         ("spec", "deadlineAt"),
-        ("metadata", "annotations", names.ANNOTATION_PAUSED_TIMERS),
+        ("metadata", "annotations", PausedTimers.annotation),
     ),
     **{kind.resource.group_resource: (("status",),) for kind in (ScheduledMachine, *spotschedules.KINDS)},
     "pods": (("metadata", "labels", names.LABEL_LEADER),),

@@ -115,9 +115,9 @@ class SlotLocks:
         """Return whether the lock is this process's, has expired, or was left by an earlier leader.
 
         `leaseTransitions` orders leaders only within one Lease. Every other lock must expire first: one from another
-        tool or installation, from a Lease that was deleted and recreated, from an older version that did not record its
-        Lease, or any lock when leader election is off. Another process's lock with the same `leaseTransitions` must
-        expire too, because that process may be a second operator that runs by mistake.
+        tool or installation, from a Lease that was deleted and recreated, or any lock when leader election is off.
+        Another process's lock with the same `leaseTransitions` must expire too, because that process may be a second
+        operator that runs by mistake.
         """
         if lock.owner == self.owner:
             return True

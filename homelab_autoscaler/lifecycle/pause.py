@@ -18,18 +18,16 @@ See docs/design/claims.md.
 
 from __future__ import annotations
 
-import json
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.deadlines import MAX_CORDON_WAIT, boot_window, is_past_deadline
 from homelab_autoscaler.phase import has_foreign_cordon
-from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.paused_timers import NodeWait, PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
@@ -39,74 +37,6 @@ if TYPE_CHECKING:
 
 _MIN_REMAINING: Final = timedelta(minutes=1)
 """The time that a claim has left at least, if the start of the pause is unknown. The operator may have been down."""
-_UNKNOWN_END: Final = "unknown"
-
-
-@dataclass(frozen=True, slots=True)
-class NodeWait:
-    """A claim's wait for a Node that is running but cannot accept pods.
-
-    Attributes:
-        since: When the operator first saw the wait.
-        reboot_until: While the Node is down, the time by which it must be back. Otherwise None.
-    """
-
-    since: datetime
-    reboot_until: datetime | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class PausedTimers:
-    """The annotation that records the current or latest pause of a claim's timers.
-
-    Attributes:
-        until: When the timers resume, or None if that is not known yet.
-        remaining: The time that was left until the startup deadline, or None if no deadline applies.
-        node_wait: The node wait. It is kept after its time limit, so that it does not begin again.
-    """
-
-    until: datetime | None
-    remaining: timedelta | None = None
-    node_wait: NodeWait | None = None
-
-    @classmethod
-    def read(cls, claim: NodeClaim) -> PausedTimers | None:
-        """Return the pause recorded on the claim, or None if it is absent or unreadable."""
-        try:
-            body = annotation_values.parse_json(claim.metadata.annotations.get(names.ANNOTATION_PAUSED_TIMERS, "{}"))
-        except ValueError:
-            return None
-        if not isinstance(body, dict):
-            return None
-        until, since, reboot_until = (
-            annotation_values.read_time(body.get(key)) for key in ("until", "nodeWaitSince", "rebootUntil")
-        )
-        if until is None and body.get("until") != _UNKNOWN_END:
-            return None
-        remaining = annotation_values.read_duration(body.get("remaining"))
-        return cls(until, remaining, NodeWait(since, reboot_until) if since else None)
-
-    @classmethod
-    def read_active(cls, claim: NodeClaim | None, now: datetime) -> PausedTimers | None:
-        """Return the pause recorded on the claim, unless it has ended."""
-        pause = cls.read(claim) if claim is not None else None
-        return pause if pause is not None and (pause.until is None or now < pause.until) else None
-
-    def serialize(self) -> str:
-        """Return the annotation value."""
-        body = {"until": format_time(self.until) if self.until else _UNKNOWN_END}
-        if self.remaining is not None:
-            body["remaining"] = format_duration(self.remaining)
-        if self.node_wait is not None:
-            body["nodeWaitSince"] = format_time(self.node_wait.since)
-            if self.node_wait.reboot_until is not None:
-                body["rebootUntil"] = format_time(self.node_wait.reboot_until)
-        return json.dumps(body)
-
-    @property
-    def deadline(self) -> datetime | None:
-        """The startup deadline after the pause. None if no deadline applies or the end of the pause is unknown."""
-        return self.until + self.remaining if self.until is not None and self.remaining is not None else None
 
 
 def timeout_start(snapshot: SlotSnapshot, since: datetime) -> datetime:
@@ -181,8 +111,10 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     pause = pause or recorded
     if pause is None:
         return None
-    if wait is not None and found_machine_running(snapshot) and pause.remaining is not None:
-        pause = replace(pause, remaining=window)  # If the machine does not come back, a whole startup follows.
+    if wait is not None and found_machine_running(snapshot) and pause.remaining_startup_time is not None:
+        pause = replace(
+            pause, remaining_startup_time=window
+        )  # If the machine does not come back, a whole startup follows.
     pause = replace(pause, node_wait=wait)
     return pause if pause != recorded else None
 

@@ -19,6 +19,7 @@ from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, STARTUP_FAILURES, end_reason
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
 from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
-_QUICK_RETURN_LIMIT: Final = 2
+_IMMEDIATE_RESTART_LIMIT: Final = 2
 """A machine that comes straight back after this many shutdowns in a row is assumed to power on by itself."""
 
 
@@ -78,7 +79,7 @@ def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
 
 
 def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    """Return whether the kubelet runs, and has started or resumed since the record's `boot` was stored.
+    """Return whether the kubelet runs, and has started or resumed since the record's boot ID was stored.
 
     A suspend keeps the boot ID, so a new transition of the Ready condition to True counts too.
     """
@@ -87,8 +88,8 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
         return False
     if snapshot.is_foreign_node:
         return False
-    return _boot(node) != record.boot or (
-        record.ready_changed_at != "" and _ready_changed_at(node, "True") not in {"", record.ready_changed_at}
+    return _boot(node) != record.node_boot_id or (
+        record.node_ready_changed_at != "" and _ready_changed_at(node, "True") not in {"", record.node_ready_changed_at}
     )
 
 
@@ -97,8 +98,10 @@ def manual_record(snapshot: SlotSnapshot, previous: PowerOnRecord, settings: Set
     state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else PowerOnState.BY_USER
     if previous.since is None and not _came_on_after_slot_creation(snapshot):
         return PowerOnRecord(state)
-    is_quick_return = previous.state is PowerOnState.SHUT_DOWN and _may_still_return(snapshot, previous, settings)
-    return PowerOnRecord(state, _now(snapshot), quick_returns=previous.quick_returns + 1 if is_quick_return else 0)
+    is_immediate = previous.state is PowerOnState.SHUT_DOWN and _may_still_return(snapshot, previous, settings)
+    return PowerOnRecord(
+        state, _now(snapshot), immediate_restarts=previous.immediate_restarts + 1 if is_immediate else 0
+    )
 
 
 def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Settings) -> PowerOnRecord:
@@ -118,22 +121,22 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
 def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRecord:
     """Return the record with the boot that the next power command applies to."""
     if node is None:
-        return replace(record, boot="", ready_changed_at="")
+        return replace(record, node_boot_id="", node_ready_changed_at="")
     # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
-    return replace(record, boot=_boot(node), ready_changed_at=_ready_changed_at(node, "True", "Unknown"))
+    return replace(record, node_boot_id=_boot(node), node_ready_changed_at=_ready_changed_at(node, "True", "Unknown"))
 
 
 def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, lease_renewed_at: str) -> PowerOnRecord:
     """Return the record to store when a shutdown Job has succeeded."""
     record = stored or PowerOnRecord(PowerOnState.OFF)
-    record = record if record.boot else with_current_boot(record, snapshot.node)
+    record = record if record.node_boot_id else with_current_boot(record, snapshot.node)
     return replace(
         record,
         state=PowerOnState.SHUT_DOWN,
         since=_now(snapshot),
         claim_uid="",
         startup_claim_uid="",
-        lease_renewed_at=lease_renewed_at,
+        node_lease_renewed_at=lease_renewed_at,
     )
 
 
@@ -160,7 +163,7 @@ def _has_booted_after_failed_shutdown(snapshot: SlotSnapshot, record: PowerOnRec
         return False
     if claim.wants_machine or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
         return False
-    return record.boot not in {"", _boot(node)} and has_come_on(snapshot, record)
+    return record.node_boot_id not in {"", _boot(node)} and has_come_on(snapshot, record)
 
 
 def _counts_as_off(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
@@ -188,11 +191,11 @@ def _may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: S
 
 
 def _operator_record(snapshot: SlotSnapshot, previous: PowerOnRecord) -> PowerOnRecord:
-    return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), quick_returns=previous.quick_returns)
+    return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), immediate_restarts=previous.immediate_restarts)
 
 
 def _boot(node: CoreNode) -> str:
-    return f"{node.uid}/{node.status.node_info.boot_id}"
+    return f"{node.uid}/{node.status.node_info.boot_id}"[:MAX_TEXT_LENGTH]
 
 
 def _ready_changed_at(node: CoreNode, *statuses: str) -> str:
@@ -235,7 +238,7 @@ def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
     if not claim_uid or pending is None or any(claim.uid == claim_uid for claim in snapshot.claims):
         return False
     # Annotations that are older than their slot were restored from a backup that did not include the claim.
-    return pending.committed_at is not None and created is not None and pending.committed_at >= created
+    return pending.pending_since is not None and created is not None and pending.pending_since >= created
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta | None:
@@ -255,12 +258,12 @@ def kept_on_until(snapshot: SlotSnapshot, record: PowerOnRecord) -> datetime | N
     if duration is None or record.state is not PowerOnState.BY_USER or record.since is None or snapshot.slot.deleting:
         return None
     until = record.since + duration
-    return until if snapshot.now < until and record.quick_returns < _QUICK_RETURN_LIMIT else None
+    return until if snapshot.now < until and record.immediate_restarts < _IMMEDIATE_RESTART_LIMIT else None
 
 
 def powers_on_by_itself(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
     """Return whether `manualPowerOn.keepFor` is withheld, because the machine keeps returning after its shutdowns."""
-    if record.quick_returns < _QUICK_RETURN_LIMIT or keep_for(snapshot) is None or snapshot.is_reclaimable:
+    if record.immediate_restarts < _IMMEDIATE_RESTART_LIMIT or keep_for(snapshot) is None or snapshot.is_reclaimable:
         return False
     return not record.is_off or snapshot.is_kubelet_running or _may_still_return(snapshot, record, settings)
 

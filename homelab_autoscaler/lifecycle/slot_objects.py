@@ -21,9 +21,9 @@ from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import (
+    LastReclaim,
     is_created_before_return_grace_end,
     is_reclaimable,
-    last_handled_request,
     pending_reclaim_request,
     return_grace_end,
 )
@@ -239,7 +239,7 @@ class SlotObjects:
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
         """Return whether the slot records that the Node was emptied for this reclaim."""
-        last_reclaim = last_handled_request(self.slot)
+        last_reclaim = LastReclaim.read(self.slot)
         return last_reclaim is not None and last_reclaim.reclaim_uid == reclaim.uid
 
     def needs_ejection(self, reclaim: NodeReclaim) -> bool:

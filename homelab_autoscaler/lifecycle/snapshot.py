@@ -116,8 +116,8 @@ class SlotSnapshot(SlotObjects):
         # `job_lost_reason` normally explains a Job that disappeared. While the shutdown is still in progress, it is set
         # only if the namespace is terminating, where no Job can be created.
         cannot_create_job = record.in_progress and bool(record.job_lost_reason)
-        if cannot_create_job and record.claim_uid == claim.uid and record.start_times:
-            return self.now >= record.start_times[-1] + timedelta(seconds=self.power_off_wait)
+        if cannot_create_job and record.claim_uid == claim.uid and record.recent_start_times:
+            return self.now >= record.recent_start_times[-1] + timedelta(seconds=self.power_off_wait)
         last_attempt_at = claim.status.last_shutdown_attempt_at
         return last_attempt_at is not None and self.now >= last_attempt_at + timedelta(seconds=self.power_off_wait)
 
@@ -183,9 +183,14 @@ class SlotSnapshot(SlotObjects):
         ended, record = self.shutdown_ended_at(), self.power_on_record
         powered_on_at = record.since if record and record.is_manual else None
         # The record names a boot once a shutdown has begun, which orders two events in the same second.
-        if record and ended and powered_on_at and (powered_on_at > ended if record.boot else powered_on_at >= ended):
+        if (
+            record
+            and ended
+            and powered_on_at
+            and (powered_on_at > ended if record.node_boot_id else powered_on_at >= ended)
+        ):
             return None
-        if record is not None and record.lease_renewed_at:
+        if record is not None and record.node_lease_renewed_at:
             ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
         claim = self.owning_claim
         not_requested = claim is None or not claim.wants_machine
@@ -228,7 +233,7 @@ class SlotSnapshot(SlotObjects):
             return ""
         # The record names the Job before it is created, but it is counted as an attempt only afterwards. The count
         # therefore proves that the Job existed. If the claim that held the count is gone, assume that it did.
-        counted_on_slot = record.counted_job == record.job_name
+        counted_on_slot = record.last_attempt_job_name == record.job_name
         counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
         claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
         may_have_existed = claim_is_gone and not self.is_recorded_as_owners  # No Job follows a drain for an owner.

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.maintenance.record import MaintenanceRecord
+    from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 
 def boot_failed_conditions(slot: Node, record: MaintenanceRecord | None) -> list[Condition]:
@@ -21,8 +21,9 @@ def boot_failed_conditions(slot: Node, record: MaintenanceRecord | None) -> list
     if record is None or not record.failures:
         return []
     message = (
-        f"the machine did not come up for maintenance ({record.failure}, attempt {record.failures}), so it may also "
-        f"fail when it is needed. Fix the cause, then run `homelab-autoscaler claim {slot.name} --for 15m` to test it"
+        f"the machine did not come up for maintenance ({record.last_failure_reason}, attempt {record.failures}), "
+        f"so it may also fail when it is needed. Fix the cause, then run `homelab-autoscaler claim {slot.name} "
+        "--for 15m` to test it"
     )
     return [new_condition(SlotCondition.MAINTENANCE_BOOT_FAILED, True, "BootFailed", message)]
 

@@ -18,12 +18,13 @@ from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import locked_until
 from homelab_autoscaler.claim.sources import AUTOSCALER, MAINTENANCE, is_in_target
 from homelab_autoscaler.lifecycle.intent import Intent, expiry_intent
-from homelab_autoscaler.maintenance.record import INTERRUPTIONS, MaintenanceRecord, current_record, is_wake
+from homelab_autoscaler.maintenance.record import INTERRUPTIONS, current_record, is_wake
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.parser import parse_schedule, validate_windows
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.schedule.window import is_window_open, next_change
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 _FIRST_RETRY_DELAY: Final = timedelta(hours=12)
 _MIN_RETRY_DELAY: Final = timedelta(hours=1)
@@ -181,7 +183,7 @@ def _retry_at(snapshot: SlotSnapshot, record: MaintenanceRecord, spec: Maintenan
 
     The claim of another source counts too, so that a wake neither undoes an `unclaim` nor competes with a retry.
     """
-    last, missed = snapshot.slot.status.last_claim, [record.missed_at]
+    last, missed = snapshot.slot.status.last_claim, [record.wake_missed_at]
     if last is not None and not last.reached_ready and last.reason not in INTERRUPTIONS:
         missed.append(last.finished_at)
     missed_at = max((at for at in missed if at is not None and at <= snapshot.now), default=None)

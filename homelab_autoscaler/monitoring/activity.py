@@ -244,7 +244,7 @@ class ActivityRecorder:
         job_created_at = job.metadata.creation_timestamp if job is not None else None
         # The end of the drain is not recorded. Use the first later step that has a time: the wait for volumes to
         # detach, the creation of the Job, or the end of the shutdown.
-        drain_ended_at = record.detach_started_at or job_created_at or record.ended_at
+        drain_ended_at = record.volume_wait_started_at or job_created_at or record.ended_at
         duration = drain_ended_at - record.drain_started_at
         drain_timeout = group.spec.drain.timeout if record.drain_timeout is None else record.drain_timeout
         result = DrainResult.TIMEOUT if duration >= drain_timeout else DrainResult.CLEARED

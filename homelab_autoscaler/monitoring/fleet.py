@@ -15,14 +15,14 @@ from prometheus_client.registry import Collector
 
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase, UpsState
-from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.monitoring.energy import energy_families
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.demand import idle_report, wake_on_demand_report
 from homelab_autoscaler.views.ups import ups_report
 

@@ -110,9 +110,7 @@ def _return_now_removal(machine: ScheduledMachine) -> dict[str, None]:
 def _recorded_field(machine: ScheduledMachine) -> str:
     """Return the field that the last reclaim set to false, or "" if there is none."""
     annotations = machine.metadata.annotations
-    if ANNOTATION_RECLAIM_DISABLED not in annotations:
-        return ""
-    return annotations.get(ANNOTATION_RECLAIM_DISABLED_FIELD, EnabledField.SCHEDULE)  # Older versions record no field.
+    return annotations.get(ANNOTATION_RECLAIM_DISABLED_FIELD, "") if ANNOTATION_RECLAIM_DISABLED in annotations else ""
 
 
 def field_disabled_by_reclaim(machine: ScheduledMachine) -> EnabledField | None:

@@ -22,7 +22,7 @@ from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_p
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
-from homelab_autoscaler.slot.reclaim_request import last_handled_request, return_grace_end
+from homelab_autoscaler.slot.reclaim_request import LastReclaim, return_grace_end
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -64,7 +64,7 @@ def return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta
         return {}
     annotations = {names.ANNOTATION_RETURN_UNTIL: until}
     if reclaim is not None and not is_automatic:
-        annotations |= PowerOnRecord(PowerOnState.BY_OPERATOR, since).changes_to(snapshot.slot)
+        annotations |= PowerOnRecord(PowerOnState.BY_OPERATOR, since).to_annotation()
     return annotations
 
 
@@ -117,7 +117,7 @@ class Restorer:
             return False
         if not any(taint.key == names.TAINT_RECLAIMED for taint in node.spec.taints):
             return False
-        if snapshot.namespace_conflict and last_handled_request(snapshot.slot) is None:
+        if snapshot.namespace_conflict and LastReclaim.read(snapshot.slot) is None:
             return False  # The taint belongs to a reclaim of the other namespace's slot.
         until = return_grace_end(snapshot.slot)
         is_retry = until is not None and timedelta() <= snapshot.now + self._grace - until < _SAME_RETURN_WINDOW

@@ -21,18 +21,18 @@ _MAX_SECONDS: Final = 30 * 86400.0
 _MAX_DIGITS: Final = 9
 MAX_JSON_LENGTH: Final = 64 * 1024
 _MAX_JSON_DEPTH: Final = 8
-_MAX_TEXT_LENGTH: Final = 1024
+MAX_TEXT_LENGTH: Final = 1024
 _NAME: Final = re.compile(r"([a-z0-9][-a-z0-9.]{0,252})?")
 
 
-def parse_json(text: str) -> Any:
+def parse_json(text: str, max_length: int = MAX_JSON_LENGTH) -> Any:
     """Parse the JSON in an annotation. The result is shallow enough to print and compare safely.
 
     Raises:
         ValueError: the text is not JSON, is too long, or is nested too deeply.
     """
-    if len(text) > MAX_JSON_LENGTH:
-        raise ValueError(f"the JSON has more than {MAX_JSON_LENGTH} characters")
+    if len(text) > max_length:
+        raise ValueError(f"the JSON has more than {max_length} characters")
     # Unlike the json module, orjson rejects NaN and lone surrogates, which could not be written back.
     value = orjson.loads(text)
     if not _is_within_depth(value, _MAX_JSON_DEPTH):
@@ -77,7 +77,7 @@ def read_seconds(text: object) -> float | None:
 
 def read_text(value: object) -> str | None:
     """Return a string that is short enough for a status field or a message."""
-    return value if isinstance(value, str) and len(value) <= _MAX_TEXT_LENGTH else None
+    return value if isinstance(value, str) and len(value) <= MAX_TEXT_LENGTH else None
 
 
 def read_name(value: object) -> str | None:

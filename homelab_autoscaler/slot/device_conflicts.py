@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from homelab_api import names
 from homelab_api.driver_catalog import DRIVERS
+from homelab_autoscaler.slot.record import RecordWithDefaults, Text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -27,6 +28,38 @@ INDEX_POWER_DEVICE: Final = "power-device"
 SlotsByDevice: TypeAlias = "Callable[[str], Iterable[Node]]"
 """Returns the slots that have a key in `INDEX_POWER_DEVICE`."""
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
+
+
+@dataclass(frozen=True)
+class PowerDevices(RecordWithDefaults):
+    """The power devices that the slot has been using. It keeps them if another slot refers to them too."""
+
+    annotation = f"{names.GROUP}/power-devices"
+    operator_only = True
+
+    digests: tuple[Text, ...] = ()
+    """A hash of each device's address and the slot's UID."""
+
+
+@dataclass(frozen=True, order=True)
+class SharedDevice:
+    """An entry of `SharedDevices`."""
+
+    digest: Text
+    """The device, as in `power-devices`."""
+    other_slot_uid: Text
+    """The other slot."""
+
+
+@dataclass(frozen=True)
+class SharedDevices(RecordWithDefaults):
+    """Power devices that another slot used while its machine may have been on. Remove it to confirm the devices."""
+
+    annotation = f"{names.GROUP}/shared-devices"
+    operator_only = True
+
+    devices: tuple[SharedDevice, ...] = ()
+    """One entry for each device and other slot."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +117,7 @@ class FormerConflict:
         """What the user should do."""
         return (
             "Correct this slot. If the device belongs to its machine, run `kubectl annotate "
-            f"nodes.{names.GROUP} {self.slot.name} -n {self.slot.namespace} {names.ANNOTATION_SHARED_DEVICES}-`"
+            f"nodes.{names.GROUP} {self.slot.name} -n {self.slot.namespace} {SharedDevices.annotation}-`"
         )
 
 
@@ -109,26 +142,27 @@ def find_lost_device(slot: Node, slots_by_device: SlotsByDevice) -> DeviceConfli
 
 
 def find_former_conflict(slot: Node) -> FormerConflict | None:
-    """Return a device of the slot that is in its `ANNOTATION_SHARED_DEVICES`, or None."""
-    record = slot.metadata.annotations.get(names.ANNOTATION_SHARED_DEVICES, "")
-    shared = (FormerConflict(slot, *entry) for entry in devices_of_slot(slot) if _digest(slot, entry[1]) in record)
+    """Return a device of the slot that is in its `SharedDevices`, or None."""
+    digests = {entry.digest for entry in SharedDevices.read(slot).devices}
+    shared = (FormerConflict(slot, *entry) for entry in devices_of_slot(slot) if _digest(slot, entry[1]) in digests)
     return next(shared, None)
 
 
-def shared_device_record(slot: Node, conflicts: Iterable[DeviceConflict], exists: Callable[[str], bool]) -> str:
-    """Return the value of `ANNOTATION_SHARED_DEVICES`, whose entries are a device's digest and another slot's UID.
+def shared_device_record(
+    slot: Node, conflicts: Iterable[DeviceConflict], exists: Callable[[str], bool]
+) -> SharedDevices | None:
+    """Return the record to store, or None if the slot shares no device.
 
     Args:
         slot: The slot.
         conflicts: The slot's conflicts in which the other slot's machine may be on.
         exists: Whether a slot has this UID. The entry of a deleted slot is kept while `slot` uses the device.
     """
-    entries = {f"{_digest(slot, conflict.device)}/{conflict.other.uid}" for conflict in conflicts}
-    for entry in slot.metadata.annotations.get(names.ANNOTATION_SHARED_DEVICES, "").split():
-        digest, _, uid = entry.partition("/")
-        if digest in device_record(slot).split() and not exists(uid):
+    entries = {SharedDevice(_digest(slot, conflict.device), conflict.other.uid) for conflict in conflicts}
+    for entry in SharedDevices.read(slot).devices:
+        if entry.digest in _digests(slot) and not exists(entry.other_slot_uid):
             entries.add(entry)
-    return " ".join(sorted(entries))
+    return SharedDevices(tuple(sorted(entries))) if entries else None
 
 
 def devices_of_slot(slot: Node) -> Iterator[tuple[str, Device]]:
@@ -138,9 +172,9 @@ def devices_of_slot(slot: Node) -> Iterator[tuple[str, Device]]:
             yield path, device
 
 
-def device_record(slot: Node) -> str:
-    """Return the value of `ANNOTATION_POWER_DEVICES` for the slot's current spec."""
-    return " ".join(sorted({_digest(slot, device) for _, device in devices_of_slot(slot)}))
+def device_record(slot: Node) -> PowerDevices | None:
+    """Return the record for the slot's current spec, or None if it has no device."""
+    return PowerDevices(digests) if (digests := _digests(slot)) else None
 
 
 def device_index_keys(slot: Node) -> set[str]:
@@ -180,8 +214,12 @@ def _key(slot: Node, device: Device, part: str | None) -> str:
 
 def _rank(slot: Node, device: Device) -> tuple[bool, tuple[datetime, str]]:
     """Return a sort key. The slot with the lowest key keeps the device."""
-    is_new_to_slot = _digest(slot, device) not in slot.metadata.annotations.get(names.ANNOTATION_POWER_DEVICES, "")
+    is_new_to_slot = _digest(slot, device) not in PowerDevices.read(slot).digests
     return is_new_to_slot, creation_order(slot)
+
+
+def _digests(slot: Node) -> tuple[str, ...]:
+    return tuple(sorted({_digest(slot, device) for _, device in devices_of_slot(slot)}))
 
 
 def _digest(slot: Node, device: Device) -> str:

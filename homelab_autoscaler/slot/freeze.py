@@ -9,20 +9,18 @@ is also frozen in dry run mode, and while its Group has a setting that only a ne
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final
+from typing import Any, Final, Self
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
+from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.slot import annotation_values
-
-if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.slot.record import Record, Time
 
 MAX_FREEZE_DURATION: Final = timedelta(days=7)
 """The longest freeze that a user can request."""
@@ -41,49 +39,29 @@ class FreezeCause(StrEnum):
     DRY_RUN = "DryRun"
 
 
-@dataclass(frozen=True, slots=True)
-class Freeze:
-    """The content of a Group's freeze annotation.
+@dataclass(frozen=True)
+class Freeze(Record):
+    """Set by users to pause the power operations, drains and cordons of a pool. The value can also be only a time."""
 
-    Attributes:
-        until: The end of the freeze, or None if it is unreadable.
-        since: The start of the freeze, or None if it is not given.
-        reason: The user's explanation.
-    """
+    annotation = f"{names.GROUP}/freeze"
+    kind = Group
 
-    until: datetime | None
-    since: datetime | None = None
+    until: Time | None = None
+    """The end of the freeze."""
+    since: Time | None = None
+    """The start of the freeze."""
     reason: str = ""
+    """The user's explanation."""
 
     @classmethod
-    def read(cls, group: Group | None) -> Freeze | None:
-        """Return the Group's freeze annotation, even if it has expired, or None if there is none."""
-        text = group.metadata.annotations.get(names.ANNOTATION_FREEZE) if group is not None else None
-        if text is None:
-            return None
-        try:
-            body = annotation_values.parse_json(text)
-        except ValueError:
-            return cls(until=annotation_values.read_time(text))  # The short form is only the end time.
-        if not isinstance(body, dict):
-            return cls(until=None)
-        reason = body.get("reason")
-        return cls(
-            until=annotation_values.read_time(body.get("until")),
-            since=annotation_values.read_time(body.get("since")),
-            reason=reason if isinstance(reason, str) else "",
-        )
+    def if_unreadable(cls) -> Self:
+        """A value without a valid end time freezes the pool until it is corrected or removed."""
+        return cls()
 
-    def serialize(self) -> str:
-        """Return the annotation value."""
-        body = {}
-        if self.until:
-            body["until"] = format_time(self.until)
-        if self.since:
-            body["since"] = format_time(self.since)
-        if self.reason:
-            body["reason"] = self.reason
-        return json.dumps(body, ensure_ascii=False)
+    @classmethod
+    def decode(cls, text: str) -> Any:
+        """Also accept the short form, which is only the end time."""
+        return {"until": text} if annotation_values.read_time(text) else super().decode(text)
 
     def is_active(self, now: datetime) -> bool:
         """Return whether the freeze is still in effect."""
@@ -131,9 +109,9 @@ def find_active_freeze(group: Group | None, now: datetime, *, dry_run: bool = Fa
     if group is None or annotation is None or not annotation.is_active(now):
         return None
     if annotation.until is None:
-        value = sanitize_message(group.metadata.annotations[names.ANNOTATION_FREEZE], _MAX_QUOTED_LENGTH)
+        value = sanitize_message(group.metadata.annotations[Freeze.annotation], _MAX_QUOTED_LENGTH)
         message = (
-            f'pool {group.name} is frozen: annotation {names.ANNOTATION_FREEZE} has no valid end time ("{value}"). '
+            f'pool {group.name} is frozen: annotation {Freeze.annotation} has no valid end time ("{value}"). '
             f"Correct it, or run `homelab-autoscaler unfreeze {group.name}`"
         )
         return ActiveFreeze(FreezeCause.UNREADABLE, message)

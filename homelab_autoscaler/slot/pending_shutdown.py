@@ -12,21 +12,18 @@ finalizer, and `find_orphaned_shutdown` applies after that.
 The `*_annotation` functions return the annotation changes for such a patch. `with_finalizer` and `without_finalizer`
 handle the slot's own finalizer, which keeps a deleted slot until its machine is off.
 
-An unreadable annotation counts as a pending shutdown. If a user removes the annotation, the claim's finalizer is the
-only record left. See docs/design/crash-safety.md.
+If a user removes the annotation, the claim's finalizer is the only record left. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self
 
 from homelab_api import names
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Reason
-from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+from homelab_autoscaler.slot.record import Flag, Record, Text, Time
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -36,59 +33,38 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
 
 
-@dataclass(frozen=True, slots=True)
-class PendingShutdown:
-    """The pending shutdown recorded in a slot's annotation.
+@dataclass(frozen=True)
+class PendingShutdown(Record):
+    """Whether the operator still has to shut the machine down. It is written before each power-on command.
 
-    The JSON keys differ from the attribute names. They cannot be renamed, because existing slots store them.
-
-    Attributes:
-        claim_uid: The claim to which the machine was last committed, or "" if unknown.
-        committed_at: When the machine was committed, or None if unreadable.
-        completed_at: When a successful shutdown Job ended, or None if none has.
-        carried_over: A shutdown was already pending, usually for an earlier claim. Cancelling this claim's startup does
-            not clear it.
-        cancelled: The startup Job ended without running, so no power command was sent.
+    The shutdown is pending until the record has `completedAt` or `cancelled`.
     """
 
-    claim_uid: str = ""
-    committed_at: datetime | None = None
-    completed_at: datetime | None = None
-    carried_over: bool = False
-    cancelled: bool = False
+    annotation = f"{names.GROUP}/pending-shutdown"
+    operator_only = True
+
+    claim_uid: Text = ""
+    """The claim for which the machine was last powered on or kept on."""
+    pending_since: Time | None = None
+    """When the operator began to power the machine on, or to keep it on, for that claim."""
+    completed_at: Time | None = None
+    """When a shutdown Job succeeded."""
+    carried_over: Flag = False
+    """A shutdown was already pending, usually for an earlier claim. It stays pending if this startup is cancelled."""
+    cancelled: Flag = False
+    """The startup Job ended without running, so no shutdown is needed."""
 
     @classmethod
-    def read(cls, slot: Node) -> PendingShutdown | None:
-        """Read the annotation, or return None if it is absent. An unreadable value counts as pending."""
-        text = slot.metadata.annotations.get(names.ANNOTATION_PENDING_SHUTDOWN)
-        if text is None:
-            return None
-        try:
-            body = annotation_values.parse_json(text)
-        except ValueError:
-            return cls()
-        if not isinstance(body, dict):
-            return cls()
-        committed_at = annotation_values.read_time(body.get("since"))
-        completed_at = annotation_values.read_time(body.get("paidAt"))
-        if committed_at is None or (completed_at is not None and completed_at < committed_at):
-            completed_at = None  # Only a shutdown that followed the commit counts.
-        return cls(
-            claim_uid=annotation_values.read_text(body.get("claim")) or "",
-            committed_at=committed_at,
-            completed_at=completed_at,
-            carried_over=body.get("earlier") is True,
-            cancelled=body.get("void") is True and committed_at is not None,
-        )
+    def if_unreadable(cls) -> Self:
+        """An unreadable value counts as a pending shutdown."""
+        return cls()
 
-    def serialize(self) -> str:
-        """Return the annotation value."""
-        body: dict[str, object] = {"claim": self.claim_uid} if self.claim_uid else {}
-        body |= {"since": format_time(self.committed_at)} if self.committed_at else {}
-        body |= {"earlier": True} if self.carried_over else {}
-        body |= {"void": True} if self.cancelled else {}
-        body |= {"paidAt": format_time(self.completed_at)} if self.completed_at else {}
-        return json.dumps(body, separators=(",", ":"))
+    def sanitized(self) -> Self:
+        """Drop a completion or cancellation that does not follow a commit."""
+        if self.pending_since is None:
+            return replace(self, completed_at=None, cancelled=False)
+        is_too_early = self.completed_at is not None and self.completed_at < self.pending_since
+        return replace(self, completed_at=None) if is_too_early else self
 
     @property
     def is_pending(self) -> bool:
@@ -97,9 +73,9 @@ class PendingShutdown:
 
     def as_completed(self, at: datetime) -> PendingShutdown:
         """Return the record after a shutdown Job succeeded at the given time."""
-        # `read` ignores a completion unless there is a commit time at or before it.
-        committed_at = min(self.committed_at, at) if self.committed_at else at
-        return replace(self, committed_at=committed_at, completed_at=at, carried_over=False, cancelled=False)
+        # `sanitized` drops a completion unless there is a commit time at or before it.
+        since = min(self.pending_since, at) if self.pending_since else at
+        return replace(self, pending_since=since, completed_at=at, carried_over=False, cancelled=False)
 
     def as_cancelled(self) -> PendingShutdown:
         """Return the record after the startup Job ended without running. A carried-over shutdown stays pending."""
@@ -110,7 +86,7 @@ class PendingShutdown:
         created = job.metadata.creation_timestamp
         if job_type(job) != names.JOB_TYPE_SHUTDOWN or not job.succeeded:
             return False
-        return self.committed_at is not None and created is not None and created > self.committed_at
+        return self.pending_since is not None and created is not None and created > self.pending_since
 
 
 def record_for_commit(slot: Node, claim_uid: str, now: datetime) -> PendingShutdown | None:
@@ -118,7 +94,7 @@ def record_for_commit(slot: Node, claim_uid: str, now: datetime) -> PendingShutd
     record = PendingShutdown.read(slot)
     if record is None or not record.is_pending:
         return PendingShutdown(claim_uid, now)
-    if record.claim_uid == claim_uid and record.committed_at is not None and record.committed_at <= now:
+    if record.claim_uid == claim_uid and record.pending_since is not None and record.pending_since <= now:
         return None
     # The pending record is another claim's, or its commit time is unreadable or in the future.
     return PendingShutdown(claim_uid, now, carried_over=True)
@@ -183,13 +159,13 @@ def needs_shutdown(
 def pending_annotation(slot: Node, claim_uid: str, now: datetime) -> dict[str, str | None]:
     """Return the annotation that records a pending shutdown for the claim, or {} if it is already set."""
     record = record_for_commit(slot, claim_uid, now)
-    return {names.ANNOTATION_PENDING_SHUTDOWN: record.serialize()} if record else {}
+    return PendingShutdown.changes(slot, record) if record else {}
 
 
-def completed_annotation(slot: Node, at: datetime) -> dict[str, str | None]:
+def completed_annotation(slot: Node, at: datetime) -> dict[str, str]:
     """Return the annotation that records a successful shutdown, so that the result outlives the Job."""
     record = PendingShutdown.read(slot) or PendingShutdown()
-    return {names.ANNOTATION_PENDING_SHUTDOWN: record.as_completed(at).serialize()}
+    return record.as_completed(at).to_annotation()
 
 
 def is_completed_by(slot: Node, job: Job) -> bool:
@@ -198,7 +174,7 @@ def is_completed_by(slot: Node, job: Job) -> bool:
     return record is not None and record.is_completed_by(job)
 
 
-def cancelled_annotation(slot: Node, claim_uid: str) -> dict[str, str | None]:
+def cancelled_annotation(slot: Node, claim_uid: str) -> dict[str, str]:
     """Return the annotation that cancels the pending shutdown because no startup Job ran.
 
     The result is {} if no shutdown is pending for this claim.
@@ -206,16 +182,12 @@ def cancelled_annotation(slot: Node, claim_uid: str) -> dict[str, str | None]:
     record = PendingShutdown.read(slot)
     if record is None or record.claim_uid != claim_uid or not record.is_pending:
         return {}
-    return {names.ANNOTATION_PENDING_SHUTDOWN: record.as_cancelled().serialize()}
+    return record.as_cancelled().to_annotation()
 
 
 def removed_annotation(slot: Node) -> dict[str, str | None]:
     """Return the change that removes the annotation, for a reclaimed or abandoned machine."""
-    return (
-        {names.ANNOTATION_PENDING_SHUTDOWN: None}
-        if names.ANNOTATION_PENDING_SHUTDOWN in slot.metadata.annotations
-        else {}
-    )
+    return PendingShutdown.changes(slot, None)
 
 
 def with_finalizer(slot: Node) -> list[str] | None:

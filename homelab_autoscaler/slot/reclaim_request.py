@@ -11,7 +11,6 @@ The annotations are compatible with https://github.com/finos/5-spot. See docs/de
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Final
@@ -20,6 +19,7 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import MAX_SCALAR_LENGTH
 from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.record import Record, Text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -62,24 +62,19 @@ class ReclaimRequest:
         return f"{self.node_uid}/{self.requested_at}"
 
 
-@dataclass(frozen=True, slots=True)
-class LastReclaim:
-    """The last reclaim request that was carried out for a slot.
+@dataclass(frozen=True)
+class LastReclaim(Record):
+    """The last reclaim request that the operator carried out, so that it is not carried out twice."""
 
-    Attributes:
-        node_uid: The UID of the node that had the request.
-        requested_at: The request's timestamp, unparsed.
-        reclaim_uid: The UID of the NodeReclaim that carried it out.
-    """
+    annotation = f"{names.GROUP}/last-reclaim"
+    operator_only = True
 
-    node_uid: str
-    requested_at: str
-    reclaim_uid: str
-
-    def serialize(self) -> str:
-        """Return the value of the slot's `last-reclaim` annotation."""
-        body = {"nodeUid": self.node_uid, "requestedAt": self.requested_at, "reclaimUid": self.reclaim_uid}
-        return json.dumps(body, separators=(",", ":"))
+    node_uid: Text = ""
+    """The node that had the request."""
+    requested_at: Text = ""
+    """The timestamp of the request."""
+    reclaim_uid: Text = ""
+    """The NodeReclaim that carried it out."""
 
 
 def read_reclaim_request(node: CoreNode | None) -> ReclaimRequest | None:
@@ -97,22 +92,9 @@ def read_reclaim_request(node: CoreNode | None) -> ReclaimRequest | None:
     )
 
 
-def last_handled_request(slot: Node) -> LastReclaim | None:
-    """Return the request recorded on the slot, or None if the annotation is absent or unreadable."""
-    text = slot.metadata.annotations.get(names.ANNOTATION_LAST_RECLAIM)
-    try:
-        body = annotation_values.parse_json(text or "null")
-    except ValueError:
-        return None
-    if not isinstance(body, dict):
-        return None
-    keys = ("nodeUid", "requestedAt", "reclaimUid")
-    return LastReclaim(*(annotation_values.read_text(body.get(key)) or "" for key in keys))
-
-
 def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:
     """Return whether this exact request has already been carried out."""
-    last = last_handled_request(slot)
+    last = LastReclaim.read(slot)
     return last is not None and (last.node_uid, last.requested_at) == (request.node_uid, request.requested_at)
 
 

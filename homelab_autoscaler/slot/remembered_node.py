@@ -10,16 +10,16 @@ See docs/design/remembered-nodes.md.
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Self
 
 import orjson
-from pydantic import Field
 
 from homelab_api import names
 from homelab_api.control_plane import is_marker
 from homelab_api.core import Taint
-from homelab_api.meta import KubeModel
+from homelab_autoscaler.slot.record import Record
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -102,38 +102,49 @@ _NOT_MANAGED: Final = (
 )
 
 
-class RememberedNode(KubeModel):
-    """What a machine's Node looked like."""
+@dataclass(frozen=True)
+class RememberedNode(Record):
+    """The labels, taints, annotations and resources of the machine's last ready node. Remove it to forget them."""
+
+    annotation = f"{names.GROUP}/remembered-node"
+    operator_only = True
+    strict = True
+    max_length = MAX_RECORD_BYTES
 
     name: str = ""
+    """The node's name."""
     uid: str = ""
-    """The Node that was recorded. Keys that this Node lacks were removed on purpose."""
-    system_uuid: str = Field(default="", alias="systemUUID")
-    machine_id: str = Field(default="", alias="machineID")
+    """The node's UID. Keys that this node lacks were removed on purpose."""
+    system_uuid: str = ""
+    """The ID of the mainboard. Another machine with the same node name does not get the metadata."""
+    machine_id: str = ""
+    """The ID of the operating system installation."""
     architecture: str = ""
+    """The CPU architecture."""
     operating_system: str = ""
-    allocatable: dict[str, str] = Field(default_factory=dict)
-    labels: dict[str, str] = Field(default_factory=dict)
-    taints: list[Taint] = Field(default_factory=list)
-    annotations: dict[str, str] = Field(default_factory=dict)
-    from_spec: list[int] = Field(default_factory=list)
-    """Checksums of the taints on this Node that are, or were, in the spec of the slot or its Group."""
-    changing: list[str] = Field(default_factory=list)
-    """The annotations whose value has changed on this Node. Their later changes are recorded less often."""
-    dropped_count: int = 0
+    """The operating system."""
+    allocatable: dict[str, str] = field(default_factory=dict)
+    """The node's allocatable resources."""
+    labels: dict[str, str] = field(default_factory=dict)
+    """The labels to restore on the next node."""
+    taints: list[Taint] = field(default_factory=list)
+    """The taints to restore."""
+    annotations: dict[str, str] = field(default_factory=dict)
+    """The annotations to restore."""
+    spec_taint_checksums: list[int] = field(default_factory=list)
+    """Checksums of the node's taints that come from the spec of the slot or its Group. They are not restored."""
+    changing_annotations: list[str] = field(default_factory=list)
+    """The annotations whose value has changed on this node. Their later changes are recorded less often."""
+    dropped_key_count: int = 0
     """How many keys did not fit into the record."""
-    dropped: list[str] = Field(default_factory=list)
+    dropped_keys: list[str] = field(default_factory=list)
     """The first few of those keys."""
 
-    @staticmethod
-    def read(slot: Node) -> RememberedNode | None:
-        """Return the slot's record, or None if it is missing or unreadable."""
-        return _parse(slot.metadata.annotations.get(names.ANNOTATION_REMEMBERED_NODE, ""))
-
-    def serialize(self) -> str:
-        """Return the annotation value."""
-        fields = self.model_dump(mode="json", by_alias=True, exclude_defaults=True)
-        return orjson.dumps(fields, option=orjson.OPT_SORT_KEYS).decode()
+    @classmethod
+    @lru_cache(maxsize=256)
+    def parse(cls, text: str) -> Self | None:
+        """Cache the result, because `sanitized` is slow and every reconcile of a slot reads its record."""
+        return super().parse(text)
 
     @property
     def metadata_keys(self) -> list[str]:
@@ -155,23 +166,22 @@ class RememberedNode(KubeModel):
             and VALUE_SYNTAX.fullmatch(taint.value or "")
             and taint.effect in _EFFECTS
         }
-        return self.model_copy(
-            update={
-                "architecture": self.architecture if VALUE_SYNTAX.fullmatch(self.architecture) else "",
-                "operating_system": self.operating_system if VALUE_SYNTAX.fullmatch(self.operating_system) else "",
-                "allocatable": dict(resources[:_MAX_RESOURCES]),
-                "labels": {
-                    key: value
-                    for key, value in self.labels.items()
-                    if _is_user_entry(key, value, _MANAGED_LABELS) and VALUE_SYNTAX.fullmatch(value)
-                },
-                "taints": [taints[identity] for identity in sorted(taints)],
-                "annotations": {
-                    key: value
-                    for key, value in self.annotations.items()
-                    if _is_user_entry(key, value, _MANAGED_ANNOTATIONS)
-                },
-            }
+        return replace(
+            self,
+            architecture=self.architecture if VALUE_SYNTAX.fullmatch(self.architecture) else "",
+            operating_system=self.operating_system if VALUE_SYNTAX.fullmatch(self.operating_system) else "",
+            allocatable=dict(resources[:_MAX_RESOURCES]),
+            labels={
+                key: value
+                for key, value in self.labels.items()
+                if _is_user_entry(key, value, _MANAGED_LABELS) and VALUE_SYNTAX.fullmatch(value)
+            },
+            taints=[taints[identity] for identity in sorted(taints)],
+            annotations={
+                key: value
+                for key, value in self.annotations.items()
+                if _is_user_entry(key, value, _MANAGED_ANNOTATIONS)
+            },
         )
 
     def bounded(self) -> Self:
@@ -182,7 +192,7 @@ class RememberedNode(KubeModel):
         """
         if len(self.serialize().encode()) <= MAX_RECORD_BYTES:
             return self
-        empty = self.model_copy(update={"taints": [], "labels": {}, "annotations": {}, "changing": []})
+        empty = replace(self, taints=[], labels={}, annotations={}, changing_annotations=[])
         room = MAX_RECORD_BYTES - _RESERVED_BYTES - len(empty.serialize().encode())
         dropped: list[str] = []
 
@@ -202,16 +212,15 @@ class RememberedNode(KubeModel):
             }
 
         taints = [taint for taint in self.taints if fits(taint.key, len(orjson.dumps([taint.to_json()])))]
-        labels, annotations = fitting(self.labels), fitting(self.annotations, self.changing)
-        return self.model_copy(
-            update={
-                "taints": taints,
-                "labels": labels,
-                "annotations": annotations,
-                "changing": [key for key in self.changing if key in annotations],
-                "dropped_count": len(dropped),
-                "dropped": dropped[:_MAX_LISTED_KEYS],
-            }
+        labels, annotations = fitting(self.labels), fitting(self.annotations, self.changing_annotations)
+        return replace(
+            self,
+            taints=taints,
+            labels=labels,
+            annotations=annotations,
+            changing_annotations=[key for key in self.changing_annotations if key in annotations],
+            dropped_key_count=len(dropped),
+            dropped_keys=dropped[:_MAX_LISTED_KEYS],
         )
 
 
@@ -235,14 +244,6 @@ def describe_keys(keys: list[str], count: int) -> str:
     """List the first few of `count` keys for a message."""
     listed = keys[:_MAX_LISTED_KEYS]
     return ", ".join(listed) + (f" and {count - len(listed)} more" if count > len(listed) else "")
-
-
-@lru_cache(maxsize=256)  # Every reconcile of a slot reads its record.
-def _parse(text: str) -> RememberedNode | None:
-    try:
-        return RememberedNode.model_validate_json(text).sanitized() if len(text) <= MAX_RECORD_BYTES else None
-    except ValueError:
-        return None
 
 
 def _is_user_entry(key: str, value: str, managed: Iterable[str]) -> bool:

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.deadlines import cordon_extension_end
 from homelab_autoscaler.maintenance.plan import next_wake, plan_wakes
-from homelab_autoscaler.maintenance.record import MaintenanceRecord, is_wake
+from homelab_autoscaler.maintenance.record import is_wake
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.views.models import MaintenanceReport
 
 if TYPE_CHECKING:

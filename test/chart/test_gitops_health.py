@@ -15,6 +15,7 @@ from installed.cluster import InstalledCluster
 from homelab_api import names
 from homelab_api.crd import DEFINITIONS
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(300), pytest.mark.requirement("CLAIM-240", "SCHEDULE-38")]
 
@@ -86,7 +87,7 @@ def test_health_checks_tell_healthy_progressing_and_broken_objects_apart(tmp_pat
         manifest("TimeBasedSpotSchedule", "inactive", closed),
     ]
     broken = [
-        manifest("Group", "bad-freeze", {}, annotations={names.ANNOTATION_FREEZE: "soon"}),
+        manifest("Group", "bad-freeze", {}, annotations={Freeze.annotation: "soon"}),
         slot("no-group", "missing"),
         schedule("no-slot", "missing", closed),
         manifest("PrometheusSpotSchedule", "no-server", {"query": "up", "activeWhen": "Above", "threshold": "0"}),

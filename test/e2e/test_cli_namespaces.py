@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from homelab_api import names
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_simulation.demo import pool
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.exhaustive]
@@ -35,7 +36,7 @@ def listed(cluster, *arguments):
 
 
 def is_frozen(cluster, namespace):
-    return names.ANNOTATION_FREEZE in cluster.get("groups", "rack", namespace)["metadata"].get("annotations", {})
+    return Freeze.annotation in cluster.get("groups", "rack", namespace)["metadata"].get("annotations", {})
 
 
 def test_without_pools_the_operators_namespace_flag_is_used(cluster):

@@ -11,6 +11,7 @@ from http_helpers import fetch_response, notification_receiver
 
 from homelab_api import names
 from homelab_autoscaler import package_version
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_simulation.demo import pool
 from kube_sandbox.net import free_port
 
@@ -93,7 +94,7 @@ def test_power_test_cleans_up_on_sigterm(bare_sandbox):
         assert any(line.startswith("Powering on") for line in process.stdout)
         process.terminate()
         assert process.wait() == 128 + signal.SIGTERM
-    assert names.ANNOTATION_POWER_CYCLE_TEST not in lab.get("slots", "rack-1")["metadata"]["annotations"]
+    assert PowerTest.annotation not in lab.get("slots", "rack-1")["metadata"]["annotations"]
     assert all("deletionTimestamp" in claim["metadata"] for claim in lab.get("nodeclaims"))
 
 

@@ -78,7 +78,8 @@ def test_cluster_api_machine_is_reclaimed_through_node_annotation(bare_sandbox):
 
     not_reclaimed = lab.cli("return", "sm/web", check=False)
     assert "cannot return sm/web: it is not reclaimed" in not_reclaimed.stderr
-    disable_patch = {"metadata": {"annotations": {RECLAIM_DISABLED: "x"}}, "spec": {"schedule": {"enabled": False}}}
+    annotations = {RECLAIM_DISABLED: "x", f"{RECLAIM_DISABLED}-field": "spec.schedule.enabled"}
+    disable_patch = {"metadata": {"annotations": annotations}, "spec": {"schedule": {"enabled": False}}}
     lab.kubectl("patch", "scheduledmachine", "web", "--type=merge", "-p", json.dumps(disable_patch))
     assert 'schedule "web" enabled' in lab.cli("return", "sm/web").stdout
     web = lab.get("scheduledmachine", "web")

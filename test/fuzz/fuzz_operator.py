@@ -25,10 +25,6 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import parse_claim_provider_id
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs
 from homelab_autoscaler.lifecycle.jobs.pods import problem_from_status
-from homelab_autoscaler.lifecycle.node.identity import recorded_identity
-from homelab_autoscaler.lifecycle.node.retention import LocalStorage
-from homelab_autoscaler.lifecycle.pause import PausedTimers
-from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.lifecycle.power_status.wording import stable_message
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.notifications.notification import NotificationFormat
@@ -54,12 +50,17 @@ from homelab_autoscaler.schedule.parser import parse_override
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import identify_job
+from homelab_autoscaler.slot.local_storage import LocalStorage
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.machine_identity import MachineIdentity
+from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.power_test import PowerTest
-from homelab_autoscaler.slot.reclaim_request import last_handled_request, read_reclaim_request
+from homelab_autoscaler.slot.probe_record import ProbeRecord
+from homelab_autoscaler.slot.reclaim_request import LastReclaim, read_reclaim_request
+from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.webhook.claims import ClaimValidator
@@ -118,7 +119,9 @@ def schedule(data):
 
 def annotations(data):
     """Give every annotation of every object the same value."""
-    values = dict.fromkeys([*_ANNOTATIONS, ANNOTATION_APPLIED_TAINTS, ANNOTATION_OVERRIDE], text_of(data))
+    values = dict.fromkeys(
+        [*_ANNOTATIONS, *record_types(), ANNOTATION_APPLIED_TAINTS, ANNOTATION_OVERRIDE], text_of(data)
+    )
     values |= {names.ANNOTATION_RECLAIM_REQUESTED: "true"}
     del values[names.ANNOTATION_ABANDON]  # Its condition would hide the checks of the others.
     slot, claim, node = (
@@ -138,10 +141,10 @@ def annotations(data):
     assert_short(repr(pause and pause.deadline), repr(PowerOnRecord.read(slot)))
     assert_short(shutdowns.job_name, shutdowns.claim_uid, shutdowns.job_lost_reason, shutdowns.last_error)
     assert ShutdownRecord.parse(shutdowns.serialize()) is not None
-    readers = (PendingShutdown.read, PowerTest.read, ProbeRecord.read, LocalStorage.read)
-    for read in (*readers, last_handled_request, recorded_identity):
-        if (record := read(slot)) is not None:
-            assert_short(repr(record))
+    for record_type in (PendingShutdown, PowerTest, ProbeRecord, LocalStorage, LastReclaim, MachineIdentity):
+        assert_short(repr(record_type.read(slot)))
+    for record_type in record_types().values():
+        if (record := record_type.read(slot)) is not None:
             record.serialize().encode()
     if (remembered := RememberedNode.read(slot)) is not None:
         remembered.bounded().serialize()

@@ -57,11 +57,14 @@ CLUSTER_API_SCHEDULE = {
     "nodeTaints": [TAINT],
 }
 RECORDS = [
-    {"releases": [TIME], "jobName": "m-shutdown-1", "asker": "u", "said": "e", "attempts": 1, "drainLimit": "5m"},
-    {"state": "OnByUser", "since": TIME, "paidAt": TIME, "claim": "u", "boot": "b", "quickReturns": 1},
-    {"until": TIME, "remaining": "5m", "nodeWaitSince": TIME, "reason": "PinnedVolume", "detail": "d"},
-    {"until": TIME, "found": "Manual", "by": "me", "at": TIME, "asked": "1", "answer": "on: yes", "against": 1},
-    {"nodeUid": "u", "requestedAt": TIME, "systemUUID": "12345678-1234-1234-1234-123456789abc", "machineID": "ab"},
+    {"recentStartTimes": [TIME], "jobName": "m-shutdown-1", "lastError": "e", "attempts": 1, "drainTimeout": "5m"},
+    {"state": "OnByUser", "since": TIME, "nodeBootId": "b", "immediateRestarts": 1, "offSince": TIME, "wasOn": True},
+    {"claimUid": "u", "pendingSince": TIME, "completedAt": TIME, "call": "Manual", "expiresAt": TIME},
+    {"until": TIME, "remainingStartupTime": "5m", "nodeWait": {"since": TIME}, "reason": "PinnedVolume", "detail": "d"},
+    {"until": TIME, "previousClaimSource": "Manual", "startedAt": TIME, "request": "1", "mismatches": 1},
+    {"nodeUid": "u", "requestedAt": TIME, "systemUuid": "12345678-1234-1234-1234-123456789abc", "machineId": "ab"},
+    {"recordedAt": TIME, "ownerUids": ["u"], "digests": ["d"], "devices": [{"digest": "d", "otherSlotUid": "u"}]},
+    {"outcomes": {"a/1": "Ran"}, "backoffs": {"a/*": {"failures": 1, "until": TIME}}},
     {"name": "n", "uid": "u", "labels": {"a": "b"}, "taints": [TAINT], "allocatable": {"cpu": "4"}},
     [TAINT],
 ]

@@ -12,11 +12,10 @@ import yaml
 from monitoring_config import ALERTS, OPTIONAL_METRICS, RULE_FILE, panel_queries
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
-from homelab_api.names import ANNOTATION_WAKE_BACKOFF
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.demand.backoff import TemplateBackoff, WakeBackoff
 from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REASON
 from homelab_autoscaler.power.result import PowerResult
+from homelab_autoscaler.slot.wake_backoff import TemplateBackoff, WakeBackoff
 
 pytestmark = pytest.mark.monitoring
 
@@ -272,7 +271,7 @@ def test_each_panel_of_the_optional_features_has_data(promtool, cluster, metrics
     cluster.add_machine("a", boot_seconds=5)
     cluster.claim_and_wait_until_ready("a", call=Call.WAKE_ON_DEMAND)
     backoff = WakeBackoff(backoffs={"media/*": TemplateBackoff(1, cluster.clock.now() + timedelta(hours=1))})
-    cluster.annotate(cluster.slot(), {ANNOTATION_WAKE_BACKOFF: backoff.serialize()})
+    cluster.annotate(cluster.slot(), backoff.to_annotation())
     cluster.add_machine("b", boot_seconds=5)
     cluster.claim_and_wait_until_ready("b", call=Call.MANUAL)
     cluster.ups.report(BATTERY)

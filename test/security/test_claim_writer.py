@@ -9,6 +9,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTS
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -18,7 +19,7 @@ NEEDS_FORCE = {
     "end-reason": {"metadata": {"annotations": {names.ANNOTATION_END_REASON: "KillSwitch"}}},
     "outside-window": {"metadata": {"annotations": {ANNOTATION_OUTSIDE_WINDOW: "true"}}},
     "abandon": {"metadata": {"annotations": {names.ANNOTATION_ABANDON: "uid"}}},
-    "paused-timers": {"metadata": {"annotations": {names.ANNOTATION_PAUSED_TIMERS: "{}"}}},
+    "paused-timers": {"metadata": {"annotations": {PausedTimers.annotation: "{}"}}},
     "scheduled-machine-uid": {"metadata": {"annotations": {ANNOTATION_MACHINE_UID: "uid"}}},
     "finalizer": {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}},
     "drainTimeout": {"spec": {"drainTimeout": "0s"}},

@@ -69,7 +69,7 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
         home.send("Pool bridged", "freeze", "OFF", "unfrozen")
 
         cluster.stop_operator()  # Without a power cut, the operator would restore the claim at once.
-        record = {names.ANNOTATION_SHED_CLAIM: json.dumps({"uid": "shed", "call": "Manual"})}
+        record = {ShedClaim.annotation: json.dumps({"claimUid": "shed", "call": "Manual", "expiresAt": None})}
         patch = MergePatch({"metadata": {"annotations": record}})
         cluster.client_for(MANAGER_USER).patch(Node, shed, pool.namespace, patch)
         home.until_state(shed, keep_on="ON")

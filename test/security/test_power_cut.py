@@ -9,8 +9,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.runtime import ApiError, MergePatch
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(900)]
@@ -84,7 +84,7 @@ def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, p
         pool.until("the machines are off", lambda: not active_claims(pool, *slots))
 
         assert "is shed" in cluster.command(user, "claim", kept)
-        assert_cannot_be_forged(pool, kept, names.ANNOTATION_SHED_CLAIM)
+        assert_cannot_be_forged(pool, kept, ShedClaim.annotation)
         assert "will not be restored" in cluster.command(user, "unclaim", discarded)
         pool.until("the record is removed", lambda: ShedClaim.read(pool.slot(discarded)) is None)
 
@@ -109,7 +109,7 @@ def test_maintenance_wake_is_recorded_extended_by_a_cordon_and_ends(cluster, poo
     assert claim.spec.request.call is Call.MAINTENANCE
     pool.until("the claim has an expiry", lambda: active_claims(pool, slot)[0].spec.expires_at)
     configure(pool, "maintained", maintenance={"afterOff": "14d"})
-    assert_cannot_be_forged(pool, slot, names.ANNOTATION_MAINTENANCE)
+    assert_cannot_be_forged(pool, slot, MaintenanceRecord.annotation)
 
     cordon(pool, slot, on=True)
     expired = {"spec": {"expiresAt": format_time(claim.metadata.creation_timestamp)}}

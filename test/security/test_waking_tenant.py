@@ -8,10 +8,10 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.slot.moved_pods import MovedPods
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -44,7 +44,7 @@ def test_tenant_wakes_a_machine_once_for_a_pod_that_cannot_use_it(cluster, pool)
     pool.until("the next pod is rejected", lambda: reasons("second") == ["NoMachineToWake"])
     assert cluster.commands(slot) == ["on", "off"]
     assert "WakingMachine" in reasons("first")
-    forged = {"metadata": {"annotations": {names.ANNOTATION_WAKE_BACKOFF: "{}"}}}
+    forged = {"metadata": {"annotations": {WakeBackoff.annotation: "{}"}}}
     with pytest.raises(ApiError, match="only the operator"):
         pool.client.patch(Node, slot, pool.namespace, MergePatch(forged))
     pool.client.patch(Group, "waking", pool.namespace, MergePatch({"spec": {"wakeOnDemand": None}}))
@@ -86,7 +86,7 @@ def test_woken_machine_is_released_when_the_tenants_pdb_lets_its_pod_move(cluste
     assert cluster.commands(slot) == ["on", "off"]
     assert [pod.spec.node_name for pod in cluster.client.list(Pod, tenant.name).items] == ["node-idle-spare"]
     assert MovedPods.read(pool.slot(slot)).owner_uids
-    forged = {"metadata": {"annotations": {names.ANNOTATION_MOVED_PODS: "{}"}}}
+    forged = {"metadata": {"annotations": {MovedPods.annotation: "{}"}}}
     with pytest.raises(ApiError, match="only the operator"):
         pool.client.patch(Node, slot, pool.namespace, MergePatch(forged))
     tenant.client.delete(Deployment, "web", tenant.name)

@@ -11,6 +11,7 @@ from homelab_api.fivespot import v1beta1 as fivespot
 from homelab_autoscaler.install.permissions import WEB_ACCOUNT
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime.client.patch import MergePatch, merge
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.requirement("SEC-215")]
 
@@ -35,7 +36,7 @@ ALLOWED = [
     ("nodeclaims", annotate(fivespot.ANNOTATION_OUTSIDE_WINDOW)),
     ("nodereclaims", {"spec": {"reason": "games"}}),
     (CLAIM, {"spec": {"expiresAt": "2099-01-01T00:00:00Z"}, **annotate(names.ANNOTATION_END_REASON, "DeletedByHand")}),
-    (POOL, annotate(names.ANNOTATION_FREEZE, "2099-01-01T00:00:00Z")),
+    (POOL, annotate(Freeze.annotation, "2099-01-01T00:00:00Z")),
     (ENABLED, annotate(fivespot.ANNOTATION_OVERRIDE)),
     (RECLAIMED, {"spec": {"enabled": True}, **annotate(fivespot.ANNOTATION_RECLAIM_DISABLED, None)}),
 ]

@@ -26,6 +26,7 @@ from homelab_autoscaler.runtime import Client, ForbiddenError, MergePatch, Syste
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview, ServiceAccount
 from homelab_autoscaler.runtime.recorder import CoreEvent
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.web.auth.delegation import DelegatedUser, delegated_client
 from homelab_autoscaler.web.auth.proxy import SECRET_HEADER
 from homelab_autoscaler.web.auth.sign_in import MAX_TOKEN_LENGTH
@@ -147,12 +148,10 @@ def act(site, browser, path, body=None):
 def test_admin_and_owner_roles_allow_every_action_which_is_recorded_with_the_name(site, request):
     pool, machine = site.cluster.pool(), site.add_machine("all", scheduled=True)
     admin = site.sign_in("ada", "admin", "owner")
-    unfreeze = MergePatch({"metadata": {"annotations": {names.ANNOTATION_FREEZE: None}}})
+    unfreeze = MergePatch({"metadata": {"annotations": {Freeze.annotation: None}}})
     request.addfinalizer(lambda: pool.client.patch(Group, "pool", POOLS_NAMESPACE, unfreeze))
     act(site, admin, api("pools", "pool", "freeze"), {"for": "1h"})
-    assert (
-        admin.username in pool.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[names.ANNOTATION_FREEZE]
-    )
+    assert admin.username in pool.client.get(Group, "pool", POOLS_NAMESPACE).metadata.annotations[Freeze.annotation]
     act(site, admin, api("machines", machine, "claim"), {"for": "1h", "force": True})
     act(site, admin, api("machines", machine, "claim"), {"for": "2h", "force": True})
     (claim,) = site.objects(NodeClaim, machine)

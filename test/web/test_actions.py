@@ -20,6 +20,7 @@ from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.web.controls.bodies import ClaimBody
 from homelab_autoscaler.web.controls.targets import ScheduleTarget
 from homelab_autoscaler.web.endpoints import openapi
@@ -125,12 +126,12 @@ def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, a
     end = (datetime.now(ZoneInfo("Asia/Tokyo")) + timedelta(hours=3)).replace(second=0, microsecond=0)
     response = alice.submit(url, until=f"{end:%Y-%m-%dT%H:%M}", reason="new switch", timeZone="Asia/Tokyo")
     assert f'frozen until <time class="clock" datetime="{format_time(end)}"' in response.text
-    freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
+    freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][Freeze.annotation])
     assert (datetime.fromisoformat(freeze["until"]), freeze["reason"]) == (end, f"new switch (by {ALICE})")
     assert f"new switch (by {ALICE})" in alice.get(f"/dashboard/machines/homelab/{machine}").text
     assert "is frozen until" in alice.act(f"machines/homelab/{machine}/claim").json["warnings"][0]
     alice.submit(alice.menu(f"pool/homelab/{machine}")["Unfreeze"])
-    freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][names.ANNOTATION_FREEZE])
+    freeze = json.loads(get(homelab, "Group", machine)["metadata"]["annotations"][Freeze.annotation])
     assert hours_until(freeze["until"]) == 0
 
 

@@ -30,10 +30,9 @@ from homelab_autoscaler.cli.power_transcript import ProbeTranscript, probe_with_
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeResult
 
 _SIGNAL_EXIT_BASE: Final = 128
 """By shell convention, a process that a signal stops exits with this code plus the number of the signal."""

@@ -37,9 +37,9 @@ from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name
 from homelab_autoscaler.install.power_method import PowerMethod, suggested_methods
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
+from homelab_autoscaler.slot.probe_record import ProbeOutcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -32,9 +32,10 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release, expiry_intent
-from homelab_autoscaler.lifecycle.pause import PausedTimers, found_machine_running, updated_claim_pause
+from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.shedding import claim_to_shed
@@ -150,7 +151,7 @@ def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSn
     if claim.spec.deadline_at is not None:
         if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
             deps.claim_status.set_conditions(claim, _DEADLINE_SET)
-    elif pause is None or pause.remaining is None:
+    elif pause is None or pause.remaining_startup_time is None:
         deps.claim_status.set_conditions(claim, _NO_DEADLINE)
     else:
         deps.claim_status.set_conditions(claim, _DEADLINE_SUSPENDED if pause.node_wait else _DEADLINE_PAUSED)
@@ -199,10 +200,10 @@ def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: N
         return claim
     metadata = {
         "resourceVersion": claim.metadata.resource_version,
-        "annotations": {names.ANNOTATION_PAUSED_TIMERS: pause.serialize()},
+        "annotations": pause.to_annotation(),
     }
     body: JsonObject = {"metadata": metadata}
-    if pause.remaining is not None and claim.is_starting_up:
+    if pause.remaining_startup_time is not None and claim.is_starting_up:
         body["spec"] = {"deadlineAt": format_time(pause.deadline) if pause.deadline else None}
     return deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
 

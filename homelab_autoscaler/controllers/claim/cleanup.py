@@ -269,10 +269,11 @@ def _close_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot
     # The Job monitor may not have recorded the shutdown yet. It writes the same value, so either can write first.
     end_times = [job_ended_at(job) for job in snapshot.jobs if completes_claim_shutdown(job, claim)]
     completed_at = max((at for at in end_times if at is not None), default=None)
-    if completed_at is not None:
-        annotation_patch = pending_shutdown.completed_annotation(snapshot.slot, completed_at)
-    else:
-        annotation_patch = pending_shutdown.removed_annotation(snapshot.slot)
+    annotation_patch = (
+        pending_shutdown.completed_annotation(snapshot.slot, completed_at)
+        if completed_at is not None
+        else pending_shutdown.removed_annotation(snapshot.slot)
+    )
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
 
 

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
@@ -135,12 +134,12 @@ class IdleReconciler:
             return
         deps.claim_status.set_idle(claim, stuck.condition, stuck.since)
         record = MovedPods.read(slot)
-        if now >= stuck.give_up_at and not (record and record.stuck and record.at >= stuck.give_up_at):
+        if now >= stuck.give_up_at and not (record and record.stuck and record.recorded_at >= stuck.give_up_at):
             self._store(slot, MovedPods.of(stuck.pods, now, stuck=True))
             log.info("gave up idle release", slot=slot.name, pod=stuck.pods[0].key)
 
     def _store(self, slot: Node, record: MovedPods) -> None:
-        patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_MOVED_PODS: record.serialize()}})
+        patch_slot_metadata(self._deps.client, slot, {"annotations": record.to_annotation()})
 
     def _clear_stale_timers(self) -> None:
         """Remove the `Idle` condition where a change of the Group has ended the timer. It must not resume later."""

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
 
-from homelab_api import names
 from homelab_api.conditions import merge_conditions, new_condition, without_conditions
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -20,7 +19,7 @@ from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.demand import events
-from homelab_autoscaler.demand.backoff import WakeBackoff, template_key
+from homelab_autoscaler.demand.backoff import template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
 from homelab_autoscaler.demand.plan import WakePlan, WakePlanner
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -36,6 +35,7 @@ from homelab_autoscaler.runtime import (
     Request,
     Result,
 )
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -152,13 +152,14 @@ class WakeReconciler:
             record, stored = records.get(key_of(slot)), WakeBackoff.read(slot)
             if record is None or record == stored:
                 continue
-            patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_WAKE_BACKOFF: record.serialize()}})
+            changes = WakeBackoff.changes(slot, record if record.outcomes or record.backoffs else None)
+            patch_slot_metadata(deps.client, slot, {"annotations": changes})
             for key, backoff in record.active(deps.clock.now()).items():
                 if backoff != stored.backoffs.get(key):
                     message = (
                         f"the machine was woken for pods that failed or did not run, so pod template {key} does not "
                         f"wake it before {format_time(backoff.until)}. To end the backoff, remove the annotation "
-                        f"{names.ANNOTATION_WAKE_BACKOFF} from the slot"
+                        f"{WakeBackoff.annotation} from the slot"
                     )
                     deps.recorder.event(slot, "Warning", events.WAKE_BACKOFF, message)
 

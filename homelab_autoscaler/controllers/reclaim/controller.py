@@ -188,8 +188,8 @@ class ReclaimReconciler:
         """Write the slot's `last-reclaim` annotation."""
         # Without a request, the NodeReclaim's creation time is used as the request time.
         requested_at = request_key.requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
-        handled = LastReclaim(request_key.node_uid, requested_at, reclaim.uid).serialize()
-        patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
+        handled = LastReclaim(request_key.node_uid, requested_at, reclaim.uid)
+        patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": handled.to_annotation()})
 
     def _run_leave_job(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> LeaveJobResult:
         with steps.attempt(Step.LEAVE):

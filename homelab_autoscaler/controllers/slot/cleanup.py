@@ -17,16 +17,22 @@ from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, grace_cordon_patch, has_drain_changes
-from homelab_autoscaler.lifecycle.node.retention import LocalStorage
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata, patch_slot_records
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
-from homelab_autoscaler.slot.device_conflicts import device_record, find_device_conflicts, shared_device_record
+from homelab_autoscaler.slot.device_conflicts import (
+    PowerDevices,
+    SharedDevices,
+    device_record,
+    find_device_conflicts,
+    shared_device_record,
+)
+from homelab_autoscaler.slot.local_storage import LocalStorage
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -95,10 +101,9 @@ def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
 def record_local_storage(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report whether the node is kept while the machine is off, and store the evidence before a drain can remove it."""
     finding, condition = deps.node_deleter.retention.assess(snapshot)
-    value = None if finding is None else finding.serialize()
     if finding == LocalStorage.read(snapshot.slot):
         return StepResult(conditions=(condition,))
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LOCAL_STORAGE: value}})
+    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": LocalStorage.changes(snapshot.slot, finding)})
     return stop_and_requeue(deps, snapshot)
 
 
@@ -110,7 +115,7 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     has_job = snapshot.missing_shutdown_job or snapshot.unrecorded_shutdown_job
     is_drain_only = snapshot.reclaim.spec.source is ReclaimSource.POWER_BUTTON and record.in_progress and not has_job
     if is_drain_only:  # The drain before this reclaim must not count as a shutdown.
-        annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.rolled_back(record.job_name).serialize()}
+        annotations = record.rolled_back(record.job_name).to_annotation()
         patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
         return stop_and_requeue(deps, snapshot)
     return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
@@ -168,11 +173,9 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
 
 def record_power_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Record the power devices of a valid slot, so that it keeps them if another slot refers to them later."""
-    slot, record = snapshot.slot, device_record(snapshot.slot)
-    if record == slot.metadata.annotations.get(names.ANNOTATION_POWER_DEVICES, ""):
-        return CONTINUE
-    patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_POWER_DEVICES: record or None}})
-    return stop_and_requeue(deps, snapshot)
+    changes = PowerDevices.changes(snapshot.slot, device_record(snapshot.slot))
+    was_patched = patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
+    return stop_and_requeue(deps, snapshot) if was_patched else CONTINUE
 
 
 def record_shared_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -190,10 +193,7 @@ def update_shared_devices(deps: Dependencies, slot: Node) -> bool:
     record = shared_device_record(
         slot, conflicts, lambda uid: any(other.uid == uid for other in deps.cached.slots.list())
     )
-    if record == slot.metadata.annotations.get(names.ANNOTATION_SHARED_DEVICES, ""):
-        return False
-    patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_SHARED_DEVICES: record or None}})
-    return True
+    return patch_slot_records(deps.client, deps.recorder, slot, SharedDevices.changes(slot, record))
 
 
 def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

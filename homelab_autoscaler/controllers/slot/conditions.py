@@ -274,7 +274,7 @@ def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     changes = []
     orphaned, record = snapshot.orphaned_shutdown, snapshot.shutdown_record
     if orphaned is not None:
-        since = f" at {format_time(orphaned.committed_at)}" if orphaned.committed_at else ""
+        since = f" at {format_time(orphaned.pending_since)}" if orphaned.pending_since else ""
         claim_text = (
             f"a claim (UID {orphaned.claim_uid}) that was force-deleted or lost its finalizer"
             if orphaned.claim_uid

@@ -276,7 +276,7 @@ class _Prediction:
     def _record_power_on(self) -> None:
         deps, snapshot = self._deps, self._snapshot
         record = with_uncached_evidence(deps, snapshot, power_on.current_record(snapshot, deps.settings))
-        self._annotate(record.changes_to(snapshot.slot))
+        self._annotate(record.to_annotation())
 
     def _annotate(self, annotations: Mapping[str, str | None]) -> None:
         self._snapshot = replace(self._snapshot, slot=_with_metadata(self._snapshot.slot, annotations))

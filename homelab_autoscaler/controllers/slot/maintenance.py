@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.maintenance.conditions import boot_failed_conditions
 from homelab_autoscaler.maintenance.plan import expiry_to_set
-from homelab_autoscaler.maintenance.record import MaintenanceRecord, current_record
+from homelab_autoscaler.maintenance.record import current_record
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -27,10 +27,10 @@ def update_record(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepR
     if snapshot.group is None or snapshot.slot.deleting:
         return CONTINUE
     record = current_record(snapshot) if snapshot.group.spec.maintenance else None
-    value = record.serialize() if record else None
-    if snapshot.slot.metadata.annotations.get(names.ANNOTATION_MAINTENANCE) == value:
+    if not patch_slot_records(
+        deps.client, deps.recorder, snapshot.slot, MaintenanceRecord.changes(snapshot.slot, record)
+    ):
         return CONTINUE
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_MAINTENANCE: value}})
     stored = MaintenanceRecord.read(snapshot.slot)
     if record and record.failures > (stored.failures if stored else 0):
         (failed,) = boot_failed_conditions(snapshot.slot, record)

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from homelab_api import names
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.deadlines import is_expired
@@ -20,7 +19,9 @@ from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, sto
 from homelab_autoscaler.lifecycle import handover
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
+from homelab_autoscaler.slot.manual_request import ManualRequest
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.shedding import desired_record
 
 if TYPE_CHECKING:
@@ -43,18 +44,15 @@ def record_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> StepR
     )
     if snapshot is None:
         return CONTINUE
-    if changes := _annotation_changes(snapshot, deps.settings, deps.operator):
-        patch_slot_metadata(deps.client, snapshot.slot, {"annotations": changes})
+    changes = _annotation_changes(snapshot, deps.settings, deps.operator)
+    patch_slot_records(deps.client, deps.recorder, snapshot.slot, changes)
     return stop_and_requeue(deps, cached)
 
 
 def _annotation_changes(snapshot: SlotSnapshot, settings: Settings, operator: OperatorState) -> dict[str, str | None]:
     claim, shed = handover.find_manual_request(snapshot, operator), desired_record(snapshot, settings, operator)
-    desired = {
-        names.ANNOTATION_MANUAL_REQUEST: claim.uid if claim else None,
-        names.ANNOTATION_SHED_CLAIM: shed.serialize() if shed else None,
-    }
-    return {key: value for key, value in desired.items() if snapshot.slot.metadata.annotations.get(key) != value}
+    request = ManualRequest(claim.uid) if claim else None
+    return ManualRequest.changes(snapshot.slot, request) | ShedClaim.changes(snapshot.slot, shed)
 
 
 def release_unwanted_claim(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:

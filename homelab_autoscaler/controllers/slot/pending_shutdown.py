@@ -25,6 +25,7 @@ from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -82,7 +83,7 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     slot = snapshot.slot
     annotations: dict[str, str | None] = {}
     if snapshot.shutdown_record.attempts:
-        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = snapshot.shutdown_record.with_attempts_reset().serialize()
+        annotations |= snapshot.shutdown_record.with_attempts_reset().to_annotation()
     metadata: dict[str, object] = {}
     if _is_idle(snapshot):
         annotations |= pending_shutdown.removed_annotation(slot)
@@ -135,7 +136,7 @@ def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: 
         )
     annotations = {
         **pending_shutdown.removed_annotation(snapshot.slot),
-        names.ANNOTATION_SHUTDOWN_RECORD: snapshot.shutdown_record.with_attempts_reset().serialize(),
+        ShutdownRecord.annotation: snapshot.shutdown_record.with_attempts_reset().serialize(),
     }
     body = {"metadata": {"annotations": annotations}}
     deps.client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch(body))

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import ObjectMeta, format_time
 from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
@@ -28,7 +27,7 @@ from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import AlreadyExistsError
@@ -55,14 +54,11 @@ def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Ste
         return stop_and_requeue(deps, snapshot)
     record = with_uncached_evidence(deps, snapshot, cached_record)
 
-    is_absent = names.ANNOTATION_POWERED_ON not in slot.metadata.annotations
+    is_absent = PowerOnRecord.annotation not in slot.metadata.annotations
     if record == stored or (is_absent and record.state is PowerOnState.OFF):
         is_polling = _watches_lease(snapshot, record) and snapshot.settle_until() is not None
         return StepResult(snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds) if is_polling else None)
-    patch_slot_metadata(deps.client, slot, {"annotations": record.changes_to(slot)})
-    if stored is None and not is_absent:
-        message = f"annotation {names.ANNOTATION_POWERED_ON} has an invalid value, so it was reset to {record.state}"
-        deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
+    patch_slot_records(deps.client, deps.recorder, slot, PowerOnRecord.changes(slot, record))
     return stop_and_requeue(deps, snapshot)
 
 
@@ -111,11 +107,11 @@ def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: P
 
     Any other renewal proves nothing. The machine may be slow to shut down, or may have ignored the command.
     """
-    if not record.lease_renewed_at:
+    if not record.node_lease_renewed_at:
         ready = snapshot.node_ready_condition
         return heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
     renewed_at = heartbeats.last_renewal(snapshot.node_name)
-    return renewed_at is not None and renewed_at.isoformat() != record.lease_renewed_at
+    return renewed_at is not None and renewed_at.isoformat() != record.node_lease_renewed_at
 
 
 def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

@@ -16,9 +16,9 @@ from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_cond
 from homelab_autoscaler.lifecycle.status.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.maintenance.conditions import blocked_condition, boot_failed_conditions
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.phase import next_history_expiry
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from homelab_api.meta import Condition

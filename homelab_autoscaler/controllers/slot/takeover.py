@@ -22,12 +22,12 @@ from homelab_autoscaler.controllers.slot.power_on import adopt
 from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requeue
 from homelab_autoscaler.controllers.slot.status import find_error
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.node.retention import LocalStorage, StorageReason
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
+from homelab_autoscaler.slot.local_storage import LocalStorage, StorageReason
 from homelab_autoscaler.slot.takeover import MOVE_HINT, TAKEOVER, is_inherited_claim, is_inherited_slot
 
 if TYPE_CHECKING:
@@ -184,7 +184,7 @@ def _mark_storage_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     if snapshot.node is None or snapshot.unusable_reason is None or LocalStorage.read(snapshot.slot):
         return False
     detail = "the node may have local storage, and its CSI drivers are unknown until it is in service again"
-    annotations = {names.ANNOTATION_LOCAL_STORAGE: LocalStorage(StorageReason.UNKNOWN, detail).serialize()}
+    annotations = LocalStorage(StorageReason.UNKNOWN, detail).to_annotation()
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
     return True
 

@@ -105,7 +105,7 @@ def _known_node(slot: Node, node: CoreNode | None) -> RememberedNode | None:
         if record.uid != node.uid:
             known = record  # A new Node may have startup taints, and it may still lack the remembered keys.
     role_taints = [taint for taint in node.spec.taints if taint.key == names.TAINT_ROLE]
-    return known.model_copy(update={"allocatable": allocatable, "taints": [*known.taints, *role_taints]})
+    return replace(known, allocatable=allocatable, taints=[*known.taints, *role_taints])
 
 
 def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: RememberedNode | None) -> dict[str, str]:

@@ -23,6 +23,7 @@ from homelab_autoscaler.install.policies.builder import (
     resource_rule,
 )
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS
+from homelab_autoscaler.slot.freeze import Freeze
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -66,7 +67,7 @@ def action_account_policy(
         ("CREATE", "nodeclaims"): (_is_manual_claim(claim_annotations), "create only a plain manual claim"),
         ("UPDATE", "nodeclaims"): (_releases_or_extends(), "change only the expiry and the end reason of a claim"),
         ("CREATE", "nodereclaims"): (_is_manual_reclaim(), "set only the slot and the reason of a reclaim"),
-        ("UPDATE", "groups"): (_freezes(), f"change only the annotation {names.ANNOTATION_FREEZE} of a pool"),
+        ("UPDATE", "groups"): (_freezes(), f"change only the annotation {Freeze.annotation} of a pool"),
         ("UPDATE", "scheduledmachines"): (
             _returns_or_annotates(schedule_annotations),
             "only enable a schedule that a reclaim disabled" + (", or override it" if overrides_schedules else ""),
@@ -141,7 +142,7 @@ def _is_manual_reclaim() -> str:
 def _freezes() -> str:
     return (
         f"{changes_only_metadata('annotations')} && {_NEW_SPEC} == {_OLD_SPEC} && "
-        f"{_has_only('variables.changed', [names.ANNOTATION_FREEZE])}"
+        f"{_has_only('variables.changed', [Freeze.annotation])}"
     )
 
 

@@ -1,4 +1,4 @@
-"""The admission policy that lets only the operator write the slot annotations in `OPERATOR_ONLY_ANNOTATIONS`.
+"""The admission policy that lets only the operator write the records that are declared as `operator_only`.
 
 The operator acts on these annotations with its own permissions. For example, it copies the remembered node's labels and
 annotations to a Kubernetes Node. RBAC cannot protect single annotations, and the validating webhook is skipped while
@@ -17,6 +17,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.install.policies.builder import Policy, is_operator, metadata_map, require, resource_rule
 from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
+from homelab_autoscaler.slot.record import operator_only_annotations
 
 SLOT_POLICY_NAME: Final = f"{MANAGER}-slot-annotations"
 
@@ -51,6 +52,6 @@ def slot_annotations_policy(install: InstallNamespaces) -> Policy:
                 f"only the operator can set or change the annotation {key}. Remove it from your manifest. To keep it "
                 'when you restore a backup, see "Back up and restore" in the maintenance guide',
             )
-            for key in names.OPERATOR_ONLY_ANNOTATIONS
+            for key in operator_only_annotations()
         ],
     )

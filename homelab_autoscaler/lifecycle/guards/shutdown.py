@@ -179,8 +179,8 @@ def flapping(inputs: GuardInput) -> Blocked | None:
         return None
     window = format_duration(timedelta(seconds=inputs.settings.flapping_window))
     message = (
-        f"the machine was shut down too often ({len(record.start_times)} within {window}), so shutdowns are paused "
-        f"until {format_time(until)}. Check what keeps claiming it or powering it on"
+        f"the machine was shut down too often ({len(record.recent_start_times)} within {window}), so shutdowns are "
+        f"paused until {format_time(until)}. Check what keeps claiming it or powering it on"
     )
     reason = events.POWER_FLAPPING
     return Blocked(reason, message, until, condition_type=SlotCondition.POWER_FLAPPING, warning=reason)

@@ -7,8 +7,9 @@ from dataclasses import replace
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.pause import PausedTimers, cordon_pause_end, found_machine_running
+from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 
 def claim_expired(inputs: GuardInput) -> Blocked | None:

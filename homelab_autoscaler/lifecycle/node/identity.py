@@ -14,10 +14,7 @@ However, two clones that share both IDs and have never run at the same time look
 
 from __future__ import annotations
 
-import json
-import re
 import threading
-import uuid
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
@@ -27,6 +24,7 @@ from homelab_api.v2alpha1 import Node, PowerState
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.machine_identity import MACHINE_ID_FIELD, MachineIdentity
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -40,56 +38,9 @@ INDEX_REPORTED_ID: Final = "reported-id"
 
 WRONG_MACHINE_HINT: Final = (
     "Restore the machine's original node name. If the machine now belongs to this slot, remove the annotation "
-    f"{names.ANNOTATION_MACHINE_IDENTITY} from the other slot"
+    f"{MachineIdentity.annotation} from the other slot"
 )
 """Tells the user how to resolve a wrong machine."""
-
-_MACHINE_ID_FIELD: Final = "machineID"
-_MAX_ID_LENGTH: Final = 128
-_UUID: Final = re.compile(r"[0-9a-f]{32}")
-"""A UUID after its separators are removed."""
-_SEPARATORS: Final = re.compile(r"[\s{}:-]")
-"""Whitespace, braces, colons and dashes."""
-_PLACEHOLDER_IDS: Final = frozenset(
-    {
-        "00020003000400050006000700080009",
-        "03000200040005000006000700080009",
-        "uninitialized",
-        "notspecified",
-        "none",
-        "unknown",
-    }
-)
-"""Placeholders reported by mainboards and OS images that were never given a unique ID."""
-
-
-@dataclass(frozen=True, slots=True)
-class MachineIdentity:
-    """A machine's normalized IDs. An ID is "" if it is missing or a placeholder."""
-
-    system_uuid: str = ""
-    machine_id: str = ""
-
-    @property
-    def pair(self) -> str:
-        """Both IDs as one key, or "" if either is missing."""
-        return f"{self.system_uuid}/{self.machine_id}" if self.system_uuid and self.machine_id else ""
-
-    @property
-    def id_keys(self) -> tuple[str, ...]:
-        """Each non-empty ID as `<field name> <value>`, which is its key in `INDEX_REPORTED_ID`."""
-        ids = {"systemUUID": self.system_uuid, _MACHINE_ID_FIELD: self.machine_id}
-        return tuple(f"{field} {value}" for field, value in ids.items() if value)
-
-    @property
-    def system_uuid_key(self) -> str:
-        """The entry of `id_keys` for the mainboard."""
-        return f"systemUUID {self.system_uuid}"
-
-    def serialize(self) -> str:
-        """Return the annotation value, or "" if there is nothing to record."""
-        body = {"systemUUID": self.system_uuid, "machineID": self.machine_id}
-        return json.dumps(body, separators=(",", ":")) if self.id_keys else ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,49 +67,21 @@ class IdentityCheck:
 def reported_identity(node: CoreNode) -> MachineIdentity:
     """Return the IDs that the Node's kubelet reports."""
     node_info = node.status.node_info
-    return MachineIdentity(_normalize_id(node_info.system_uuid, is_uuid=True), _normalize_id(node_info.machine_id))
+    return MachineIdentity(node_info.system_uuid, node_info.machine_id).sanitized()
 
 
 def identity_annotations(slot: Node, node: CoreNode) -> dict[str, str]:
     """Return the slot annotations for a ready machine: its IDs and, for Wake-on-LAN, its IP address."""
-    annotations = {names.ANNOTATION_MACHINE_IDENTITY: reported_identity(node).serialize()}
-    if uses_wake_on_lan(slot):
-        annotations[names.ANNOTATION_LAST_ADDRESS] = annotation_values.read_address(node.internal_ip) or ""
-    return {key: value for key, value in annotations.items() if value}
-
-
-def recorded_identity(slot: Node) -> MachineIdentity:
-    """Return the IDs recorded when the slot's machine last became ready. Empty if missing or unparsable."""
-    try:
-        body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_MACHINE_IDENTITY, ""))
-    except ValueError:
-        return MachineIdentity()
-    if not isinstance(body, dict):
-        return MachineIdentity()
-    return MachineIdentity(_normalize_id(body.get("systemUUID"), is_uuid=True), _normalize_id(body.get("machineID")))
-
-
-def _normalize_id(value: object, *, is_uuid: bool = False) -> str:
-    """Normalize an ID's case, separators and, for a UUID, byte order. Return "" if it identifies no machine.
-
-    Before SMBIOS 2.6, firmware reported the first three UUID fields in the opposite byte order. A firmware or kernel
-    update can therefore change the UUID of the same mainboard.
-    """
-    if not isinstance(value, str):
-        return ""
-    normalized = _SEPARATORS.sub("", value.lower())[:_MAX_ID_LENGTH]
-    if is_uuid and _UUID.fullmatch(normalized):
-        # Both byte orders normalize to the one that sorts first.
-        normalized = min(normalized, uuid.UUID(normalized).bytes_le.hex())
-    is_empty_or_repeated_digit = len(set(normalized)) <= 1
-    if is_empty_or_repeated_digit or normalized in _PLACEHOLDER_IDS or not normalized.isprintable():
-        return ""
-    return normalized
+    identity = reported_identity(node)
+    annotations = identity.to_annotation() if identity.id_keys else {}
+    if uses_wake_on_lan(slot) and (address := annotation_values.read_address(node.internal_ip)):
+        annotations[names.ANNOTATION_LAST_ADDRESS] = address
+    return annotations
 
 
 def recorded_identity_index_keys(slot: Node) -> Iterable[str]:
     """Return a slot's `INDEX_RECORDED_IDENTITY` key."""
-    pair = recorded_identity(slot).pair
+    pair = MachineIdentity.read(slot).pair
     return (pair,) if pair else ()
 
 
@@ -217,7 +140,7 @@ class IdentityChecker:
 
     def _find_under_other_name(self, slot: Node) -> str:
         """Return the name of the only other Ready Node that is this slot's machine, or ""."""
-        recorded = recorded_identity(slot)
+        recorded = MachineIdentity.read(slot)
         if self.slot_with_pair(recorded.pair) is None:
             return ""  # No record, or one shared by clones.
         ready = self.ready_nodes_with_id(recorded.system_uuid_key, exclude=slot.spec.kubernetes_node_name)
@@ -336,7 +259,7 @@ class IdentityChangeTracker:
         if matching_slot is not None:
             swapped.add(matching_slot.spec.kubernetes_node_name)
         for slot in self._slots_for_node(node.name):
-            recorded = recorded_identity(slot)
+            recorded = MachineIdentity.read(slot)
             if self._checker.slot_with_pair(recorded.pair) is None:
                 continue  # No record, or one shared by clones.
             candidates = self._checker.nodes_with_id(recorded.system_uuid_key)
@@ -352,7 +275,7 @@ def _accepted_result(node: CoreNode, shared_ids: Sequence[str]) -> IdentityCheck
         return IdentityCheck()
     return IdentityCheck(
         shared_ids_message=f"node {node.name} has the same {' and '.join(shared_ids)} as another Ready node",
-        machine_id_shared=any(id_key.startswith(_MACHINE_ID_FIELD) for id_key in shared_ids),
+        machine_id_shared=any(id_key.startswith(MACHINE_ID_FIELD) for id_key in shared_ids),
     )
 
 

@@ -10,6 +10,7 @@ See docs/design/remembered-nodes.md.
 from __future__ import annotations
 
 import zlib
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -100,13 +101,13 @@ def remember_node(client: Client, recorder: EventRecorder, snapshot: SlotSnapsho
     slot = snapshot.slot
     old = RememberedNode.read(slot)
     new = _updated_record(snapshot, old)
-    stored, value = slot.metadata.annotations.get(names.ANNOTATION_REMEMBERED_NODE), new.serialize() if new else None
+    stored, value = slot.metadata.annotations.get(RememberedNode.annotation), new.serialize() if new else None
     if value == stored:
         return
-    patch_slot_metadata(client, slot, {"annotations": {names.ANNOTATION_REMEMBERED_NODE: value}})
+    patch_slot_metadata(client, slot, {"annotations": {RememberedNode.annotation: value}})
     if old is None and stored is not None:
         message = (
-            f"annotation {names.ANNOTATION_REMEMBERED_NODE} was invalid and has been discarded. Check the labels, "
+            f"annotation {RememberedNode.annotation} was invalid and has been discarded. Check the labels, "
             f"taints and annotations of node {snapshot.node_name} when the machine is on"
         )
         recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
@@ -130,12 +131,12 @@ def resources_settled_at(node: CoreNode) -> datetime | None:
 def dropped_keys_condition(slot: Node) -> Condition | None:
     """Return a condition if some of the Node's keys did not fit into the record."""
     record = RememberedNode.read(slot)
-    if record is None or not record.dropped_count:
+    if record is None or not record.dropped_key_count:
         return None
     message = (
         f"the labels, taints and annotations of node {record.name} exceed {MAX_RECORD_BYTES // 1024} KiB, so these are "
-        f"lost when the Node object is deleted: {describe_keys(record.dropped, record.dropped_count)}. Shorten or "
-        "remove some, or set spec.nodeObjects: Keep on the Group"
+        f"lost when the Node object is deleted: {describe_keys(record.dropped_keys, record.dropped_key_count)}. "
+        "Shorten or remove some, or set spec.nodeObjects: Keep on the Group"
     )
     return new_condition(SlotCondition.NODE_METADATA_DROPPED, True, "RecordTooLarge", message)
 
@@ -160,7 +161,7 @@ def _updated_record(snapshot: SlotSnapshot, old: RememberedNode | None) -> Remem
     # A Node that has never been Ready may have startup taints that no Group lists, so take no new taints from it.
     known = {(taint.key, taint.effect) for taint in old.taints}
     taints = [taint for taint in new.taints if (taint.key, taint.effect) in known]
-    return new.model_copy(update={"uid": old.uid, "taints": taints})
+    return replace(new, uid=old.uid, taints=taints)
 
 
 def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode) -> RememberedNode:
@@ -170,7 +171,7 @@ def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode)
         annotations.pop(names.ANNOTATION_SCALE_DOWN_DISABLED, None)
     # A taint stays on the Node when it is removed from the spec. It must not be mistaken for a user's taint then.
     spec_taints = configured_metadata(snapshot.slot, snapshot.group).taints
-    from_spec = set(map(_checksum, node.spec.taints)) & {*map(_checksum, spec_taints), *previous.from_spec}
+    from_spec = set(map(_checksum, node.spec.taints)) & {*map(_checksum, spec_taints), *previous.spec_taint_checksums}
 
     settled_at = resources_settled_at(node)
     allocatable = {name: amount for name, amount in node.status.allocatable.items() if amount != "0"}
@@ -182,10 +183,10 @@ def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode)
     changing = {
         key
         for key, value in previous.annotations.items()
-        if key in annotations and (key in previous.changing or annotations[key] != value)
+        if key in annotations and (key in previous.changing_annotations or annotations[key] != value)
     }
     if snapshot.power is PowerState.ON:
-        annotations |= {key: previous.annotations[key] for key in changing.intersection(previous.changing)}
+        annotations |= {key: previous.annotations[key] for key in changing.intersection(previous.changing_annotations)}
 
     identity = reported_identity(node)
     record = RememberedNode(
@@ -199,8 +200,8 @@ def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode)
         labels=labels,
         taints=node.spec.taints,
         annotations=annotations,
-        from_spec=sorted(from_spec),
-        changing=sorted(changing),
+        spec_taint_checksums=sorted(from_spec),
+        changing_annotations=sorted(changing),
     )
     return _without_spec_keys(record.sanitized(), snapshot, node, from_spec).bounded()
 
@@ -214,13 +215,12 @@ def _without_spec_keys(
     taints = from_spec | set(map(_checksum, (*configured.taints, *readiness_taints)))
     labels = applied_keys(node, "labels") | configured.labels.keys()
     annotations = applied_keys(node, "annotations") | configured.annotations.keys()
-    return record.model_copy(
-        update={
-            "labels": {key: value for key, value in record.labels.items() if key not in labels},
-            "annotations": {key: value for key, value in record.annotations.items() if key not in annotations},
-            "changing": [key for key in record.changing if key not in annotations],
-            "taints": [taint for taint in record.taints if _checksum(taint) not in taints],
-        }
+    return replace(
+        record,
+        labels={key: value for key, value in record.labels.items() if key not in labels},
+        annotations={key: value for key, value in record.annotations.items() if key not in annotations},
+        changing_annotations=[key for key in record.changing_annotations if key not in annotations],
+        taints=[taint for taint in record.taints if _checksum(taint) not in taints],
     )
 
 

@@ -8,23 +8,19 @@ answer requires it. See docs/guides/storage.md.
 
 from __future__ import annotations
 
-import json
 import threading
-from dataclasses import dataclass
 from datetime import timedelta
-from enum import StrEnum
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
-from homelab_api.conditions import new_condition, sanitize_message
+from homelab_api.conditions import new_condition
 from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
 from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
 from homelab_autoscaler.phase import is_being_scaled_down
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.runtime.errors import UnreadableError
-from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.local_storage import LocalStorage, StorageReason
 from homelab_autoscaler.slot.remembered_node import is_restricted_label
 
 if TYPE_CHECKING:
@@ -54,47 +50,7 @@ _DRIVER_STARTUP_TIME: Final = timedelta(minutes=10)
 """For this long after a boot, a missing CSI driver may just not have registered yet."""
 _VOLUME_LIST_MAX_AGE: Final = 60.0
 """Seconds for which all slots share one list of PersistentVolumes. A deletion always uses a new list."""
-_MAX_DETAIL_LENGTH: Final = 400
 _KEPT: Final = "the Node object is kept while the machine is off, because "
-
-
-class StorageReason(StrEnum):
-    """Why `Auto` keeps a Node. The values are reasons of the `NodeKept` condition."""
-
-    DRIVER = "StorageDriver"
-    FINALIZER = "Finalizer"
-    VOLUME = "PinnedVolume"
-    UNKNOWN = "StorageUnknown"
-
-
-@dataclass(frozen=True, slots=True)
-class LocalStorage:
-    """A sign that the Node must not be deleted. `detail` is a clause for messages."""
-
-    reason: StorageReason
-    detail: str
-
-    @classmethod
-    def read(cls, slot: Node) -> LocalStorage | None:
-        """Return the finding that is stored on the slot, or None. An unreadable annotation keeps the Node."""
-        text = slot.metadata.annotations.get(names.ANNOTATION_LOCAL_STORAGE)
-        if text is None:
-            return None
-        detail = f"annotation {names.ANNOTATION_LOCAL_STORAGE} of the slot is unreadable"
-        return cls.parse(text) or cls(StorageReason.UNKNOWN, detail)
-
-    @classmethod
-    def parse(cls, text: str) -> LocalStorage | None:
-        """Parse the annotation value. Return None if it is invalid."""
-        try:
-            body = annotation_values.parse_json(text)
-            return cls(StorageReason(body["reason"]), sanitize_message(str(body["detail"]), _MAX_DETAIL_LENGTH))
-        except (ValueError, TypeError, KeyError):
-            return None
-
-    def serialize(self) -> str:
-        """Return the value of the annotation."""
-        return json.dumps({"reason": self.reason, "detail": self.detail}, separators=(",", ":"))
 
 
 class NodeRetention:
@@ -155,7 +111,7 @@ class NodeRetention:
             errors.append("its CSI drivers are unknown until the machine has booted")
         if not detail and errors:
             detail = f"the node may have local storage, and {errors[0]}"
-        return LocalStorage(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
+        return LocalStorage(reason, detail).sanitized() if detail else None
 
     def _find_local_driver(self, node: CoreNode) -> str | None:
         try:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import threading
 from datetime import timedelta
-from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -32,17 +31,6 @@ if TYPE_CHECKING:
 
 
 NO_RESULT_MESSAGE: Final = "the Job was terminated before the driver reported a result"
-
-
-class ProbeOutcome(StrEnum):
-    """What a probe found out about a slot's power control."""
-
-    PASSED = "Passed"
-    INCOMPLETE = "Incomplete"
-    """The probe found no problem, but could not check everything."""
-    SKIPPED = "Skipped"
-    """The probe could not check access, for example because the machine is off."""
-    FAILED = "Failed"
 
 
 class PowerConditionTracker:

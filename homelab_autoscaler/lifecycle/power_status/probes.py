@@ -14,16 +14,15 @@ docs/design/power-drivers.md.
 
 from __future__ import annotations
 
-import json
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 import structlog
 
 from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
-from homelab_api.meta import abbreviate, format_time
+from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
@@ -36,11 +35,11 @@ from homelab_autoscaler.lifecycle.jobs.command import (
 )
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
-from homelab_autoscaler.lifecycle.power_status.condition import NO_RESULT_MESSAGE, ProbeOutcome
+from homelab_autoscaler.lifecycle.power_status.condition import NO_RESULT_MESSAGE
 from homelab_autoscaler.power.request import PowerAction, PowerRequest
-from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, OnOrOff, PowerResult
+from homelab_autoscaler.power.result import MAX_MESSAGE_LENGTH, PowerResult
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -62,10 +61,6 @@ MAC_PROBE_PREFIX: Final = "mac-"
 DEBUG_PROBE_PREFIX: Final = "debug-"
 """A value with this prefix, which may follow `MAC_PROBE_PREFIX`, also writes a transcript to the log of the pod."""
 _NO_DEVICE_MESSAGE: Final = "the slot has no power driver to check. Scripts cannot be checked without running them"
-_OFF_BUT_READY_MESSAGE: Final = (
-    "But the node is Ready. Check that spec.power names the device, outlet or sensor of this machine, and that on and "
-    "off are not swapped"
-)
 _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
 _MAX_TRIGGER_LENGTH: Final = 256
@@ -92,102 +87,13 @@ def probe_job_name(slot: Node, started_at: datetime) -> str:
     return job_name(slot.name, f"probe-{int(started_at.timestamp())}", slot.uid)
 
 
-class ProbeResult(NamedTuple):
-    """The result of a probe that a user requested.
-
-    Attributes:
-        message: What was checked. For a failure, it includes the fix.
-        power: The power state that a driver reported, or None.
-        watts, mac_address: See `PowerResult`.
-        job_name: The Job that the operator started for the request, or "".
-    """
-
-    outcome: ProbeOutcome
-    message: str
-    power: PowerAction | None = None
-    watts: float | None = None
-    mac_address: str = ""
-    job_name: str = ""
-
-
-@dataclass(frozen=True, slots=True)
-class ProbeRecord:
-    """The state of a slot's probes, stored in its `probe-record` annotation. `serialize` shows the JSON keys.
-
-    Attributes:
-        trigger: The last value of the `probe` annotation for which a probe was started.
-        started_at: When the latest probe was created.
-        job_uid: The last Job whose answer was read.
-        answer: That answer as text for users, or "" while a probe is running.
-        outcome: Whether that answer shows that power control works, or None while a probe is running.
-        contradictions: How many consecutive answers were contradictions.
-        power_state, watts, mac_address: From that Job's `PowerResult`.
-    """
-
-    trigger: str = ""
-    started_at: datetime | None = None
-    job_uid: str = ""
-    answer: str = ""
-    contradictions: int = 0
-    outcome: ProbeOutcome | None = None
-    power_state: OnOrOff | None = None
-    watts: float | None = None
-    mac_address: str = ""
-
-    @classmethod
-    def read(cls, slot: Node) -> ProbeRecord:
-        """Return the slot's record, or an empty one if the annotation is missing or unparsable."""
-        try:
-            body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBE_RESULT, "{}"))
-            result = PowerResult.model_validate(body)
-            return cls(
-                power_state=result.power_state,
-                watts=result.watts,
-                mac_address=result.mac_address,
-                trigger=annotation_values.read_text(body.get("asked")) or "",
-                started_at=annotation_values.read_time(body.get("at")),
-                job_uid=annotation_values.read_text(body.get("job")) or "",
-                answer=annotation_values.read_text(body.get("answer")) or "",
-                outcome=next((outcome for outcome in ProbeOutcome if outcome == body.get("outcome")), None),
-                contradictions=annotation_values.read_count(body.get("against", 0)) or 0,
-            )
-        except (ValueError, TypeError, AttributeError):
-            return cls()
-
-    @property
-    def result(self) -> ProbeResult | None:
-        """The answer for the user who requested it, or None while a probe is running."""
-        if self.outcome is None:
-            return None
-        if self.contradictions and self.power_state is PowerAction.OFF:
-            outcome, message = ProbeOutcome.FAILED, f"{self.answer}. {_OFF_BUT_READY_MESSAGE}"
-        else:
-            outcome, message = self.outcome, self.answer
-        return ProbeResult(outcome, message, self.power_state, self.watts, self.mac_address)
-
-    def serialize(self) -> str:
-        """Return the annotation value. Empty fields are left out."""
-        fields = {
-            "at": format_time(self.started_at) if self.started_at else None,
-            "asked": self.trigger,
-            "job": self.job_uid,
-            "answer": self.answer,
-            "outcome": self.outcome,
-            "against": self.contradictions,
-            "powerState": self.power_state,
-            "macAddress": self.mac_address,
-        }
-        watts = {} if self.watts is None else {"watts": self.watts}
-        return json.dumps({key: value for key, value in fields.items() if value} | watts, separators=(",", ":"))
-
-
 def power_mismatch_condition(slot: Node) -> Condition | None:
     """Return the `PowerMismatch` condition if the device keeps contradicting the cluster, otherwise None."""
     record = ProbeRecord.read(slot)
-    if record.contradictions < _MISMATCH_THRESHOLD:
+    if record.mismatches < _MISMATCH_THRESHOLD:
         return None
     message = (
-        f"The power device contradicts the state of the node ({record.answer}). Check that spec.power names the "
+        f"The power device contradicts the state of the node ({record.message}). Check that spec.power names the "
         "device of this machine."
     )
     return new_condition(SlotCondition.POWER_MISMATCH, True, "DeviceStateDiffers", message)
@@ -236,7 +142,7 @@ def _start_probe_if_due(
     slot = snapshot.slot
     # A value that does not fit into the record would look new forever.
     trigger = abbreviate(slot.metadata.annotations.get(names.ANNOTATION_PROBE, ""), _MAX_TRIGGER_LENGTH)
-    user_requested = bool(trigger) and trigger != record.trigger
+    user_requested = bool(trigger) and trigger != record.request
     if not user_requested:
         probe_at = _next_probe_at(deps.settings, snapshot, record)
         if probe_at is None or snapshot.now < probe_at:
@@ -256,7 +162,7 @@ def _start_probe_if_due(
     if command is not None and user_requested and is_debug_request(trigger):
         command = with_transcript(command)
     started = ProbeRecord(
-        trigger=trigger, started_at=snapshot.now, job_uid=record.job_uid, contradictions=record.contradictions
+        request=trigger, started_at=snapshot.now, job_uid=record.job_uid, mismatches=record.mismatches
     )
     _start_probe(deps, slot, command, started)
     return None
@@ -268,7 +174,7 @@ def _next_probe_at(settings: Settings, snapshot: SlotSnapshot, record: ProbeReco
     # The command is built only to see whether a driver can report the power state, so it needs no image.
     if not delay or build_power_probe_command(snapshot.slot, image="") is None:
         return None  # Automatic probes are turned off or impossible.
-    if 0 < record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
+    if 0 < record.mismatches < _MISMATCH_THRESHOLD and record.started_at is not None:
         return record.started_at + delay
     changed_at = _last_power_change(snapshot)
     if changed_at is None or snapshot.now >= changed_at + _RECENT_CHANGE_FACTOR * delay:
@@ -289,7 +195,7 @@ def _last_power_change(snapshot: SlotSnapshot) -> datetime | None:
 def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
     """Write the record and create the Job. If no driver can answer (`command` is None), only record that."""
     if command is None:
-        _write_record(deps, slot, replace(record, answer=_NO_DEVICE_MESSAGE, outcome=ProbeOutcome.SKIPPED))
+        _write_record(deps, slot, replace(record, message=_NO_DEVICE_MESSAGE, outcome=ProbeOutcome.SKIPPED))
         return
     assert record.started_at is not None
     name = probe_job_name(slot, record.started_at)
@@ -319,16 +225,16 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
         answered = replace(
             record,
             job_uid=job.uid,
-            answer=sanitize_message(text, MAX_MESSAGE_LENGTH),
+            message=sanitize_message(text, MAX_MESSAGE_LENGTH),
             outcome=_outcome(snapshot, driver_exit),
-            contradictions=record.contradictions + 1 if _contradicts_cluster(snapshot, power) else 0,
+            mismatches=record.mismatches + 1 if _contradicts_cluster(snapshot, power) else 0,
             power_state=power,
             watts=result.watts,
             mac_address=result.mac_address,
         )
         _write_record(deps, snapshot.slot, answered)
-        if answered.contradictions == _MISMATCH_THRESHOLD:
-            deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, answered.answer)
+        if answered.mismatches == _MISMATCH_THRESHOLD:
+            deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, answered.message)
     if not _has_transcript(job):  # Such a Job stays until its TTL ends or the next probe is due.
         deps.jobs.delete(job)
 
@@ -344,7 +250,7 @@ def _outcome(snapshot: SlotSnapshot, driver_exit: DriverExit | None) -> ProbeOut
 def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
     """Store the record on the slot. Raise ConflictError if the slot has changed since it was read."""
     version = slot.metadata.resource_version
-    metadata = {"resourceVersion": version, "annotations": {names.ANNOTATION_PROBE_RESULT: record.serialize()}}
+    metadata = {"resourceVersion": version, "annotations": record.to_annotation()}
     deps.client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
 
 

@@ -55,4 +55,4 @@ def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
     # Counting an attempt stores the Job's name on the claim, or in the shutdown record if there is no claim.
     if claim is not None:
         return claim.status.shutdown_job_name != name
-    return record.counted_job != name
+    return record.last_attempt_job_name != name

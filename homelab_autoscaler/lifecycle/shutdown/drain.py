@@ -61,12 +61,12 @@ class DrainWait:
     Attributes:
         requeue_at: When to run the next step.
         conditions: Slot conditions that explain the wait and when it ends.
-        detach_started_at: When the wait for volumes began. The caller stores it on the slot.
+        volume_wait_started_at: When the wait for volumes began. The caller stores it on the slot.
     """
 
     requeue_at: datetime
     conditions: tuple[Condition, ...] = ()
-    detach_started_at: datetime | None = None
+    volume_wait_started_at: datetime | None = None
 
 
 class ShutdownDrainer:
@@ -88,7 +88,7 @@ class ShutdownDrainer:
 
     def remaining_work(self, snapshot: SlotSnapshot) -> str:
         """Return what the drain still has to do, or "" if the machine may be powered off. Writes nothing."""
-        if snapshot.shutdown_record.forced_at is not None:
+        if snapshot.shutdown_record.drain_forced_at is not None:
             return ""
         is_schedulable = snapshot.node is not None and not is_unschedulable(snapshot.node)
         if is_schedulable and snapshot.now < drain_deadline(snapshot):
@@ -108,8 +108,8 @@ class ShutdownDrainer:
         )
 
     def is_force_due(self, snapshot: SlotSnapshot) -> bool:
-        """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.forced_at`."""
-        if snapshot.shutdown_record.forced_at is not None or snapshot.now < drain_deadline(snapshot):
+        """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.drain_forced_at`."""
+        if snapshot.shutdown_record.drain_forced_at is not None or snapshot.now < drain_deadline(snapshot):
             return False
         pods, list_error = self._list_pods(snapshot)
         if not list_error and not pods_to_wait_for(snapshot, pods):
@@ -141,7 +141,7 @@ class ShutdownDrainer:
         if any(not pod.deleting for pod in pods) and (objection := find_objection()) is not None:
             return objection
         errors = [error for error in (cordon_error, list_error) if error]
-        forced_at = snapshot.shutdown_record.forced_at
+        forced_at = snapshot.shutdown_record.drain_forced_at
         if forced_at is not None:
             problems = [*errors, *self._evictor.force(snapshot.node_name, pods)]
             if already_reported:
@@ -251,7 +251,7 @@ class ShutdownDrainer:
         delay = timedelta(
             seconds=min(self._settings.drain_interval * _VOLUME_POLL_FACTOR, self._settings.retry_interval)
         )
-        return DrainWait(min(deadline, snapshot.now + delay), (blocked,), detach_started_at=started_at)
+        return DrainWait(min(deadline, snapshot.now + delay), (blocked,), volume_wait_started_at=started_at)
 
     def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[str, bool]:
         """Cordon and taint the Node. If that is denied, try the cordon and the taint separately. Either is enough.

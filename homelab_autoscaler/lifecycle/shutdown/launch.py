@@ -42,7 +42,7 @@ from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.slot import pending_shutdown
-from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ def lock_slot(ctx: TransitionContext) -> None:
     snapshot = ctx.snapshot
     record = snapshot.shutdown_record
     drain_start = current_drain_start(snapshot)
-    annotations = {}
+    annotations: dict[str, str | None] = {}
     if not can_reuse_sequence(snapshot):
         # Restart the drain timer of an unclaimed machine whose previous Job no longer exists. The machine may have
         # been used since that attempt.
@@ -115,10 +115,10 @@ def lock_slot(ctx: TransitionContext) -> None:
         drain_start = snapshot.now.replace(microsecond=0)
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
     if annotations or record != snapshot.shutdown_record:
-        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.serialize()
+        annotations |= record.to_annotation()
     power_on_record = power_on.current_record(snapshot, ctx.deps.settings)
     if power_on_record.state is not PowerOnState.BY_OWNER:  # No power command follows the drain for an owner.
-        annotations |= power_on.with_current_boot(power_on_record, snapshot.node).changes_to(ctx.slot)
+        annotations |= PowerOnRecord.changes(ctx.slot, power_on.with_current_boot(power_on_record, snapshot.node))
     _acquire_lock(ctx, annotations)
 
 
@@ -126,10 +126,10 @@ def lock_slot_for_job(ctx: TransitionContext) -> None:
     """Acquire the lock for a suspended Job, and add the Job to the shutdown record if it is missing there."""
     snapshot = ctx.snapshot
     name = ctx.require_job().name
-    annotations = {}
+    annotations: dict[str, str | None] = {}
     if snapshot.shutdown_record.job_name != name:
         record = _started_record(ctx, name).with_drain(current_drain_start(snapshot), claim_drain_timeout(snapshot))
-        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.serialize()
+        annotations |= record.to_annotation()
     _acquire_lock(ctx, annotations)
 
 
@@ -142,7 +142,7 @@ def cordon_and_drain_node(ctx: TransitionContext) -> None:
 def wait_for_volumes(ctx: TransitionContext) -> None:
     """Wait until the Node's volumes are detached."""
     record = ShutdownRecord.read(ctx.slot)
-    wait = ctx.deps.drainer.wait_for_volumes(ctx.snapshot, record.detach_started_at)
+    wait = ctx.deps.drainer.wait_for_volumes(ctx.snapshot, record.volume_wait_started_at)
     _requeue_if_waiting(ctx, wait)
 
 
@@ -211,7 +211,7 @@ def count_attempt(ctx: TransitionContext) -> None:
 def _count_attempt_on_slot(ctx: TransitionContext, job_name: str, attempt: int) -> None:
     """Store the attempt in the shutdown record, unless the record is for another Job or has already counted it."""
     record = ShutdownRecord.read(ctx.slot)
-    if record.job_name == job_name and record.counted_job != job_name:
+    if record.job_name == job_name and record.last_attempt_job_name != job_name:
         _write_record(ctx, record.with_attempt(ctx.snapshot.now, attempt))
 
 
@@ -249,13 +249,13 @@ def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait 
     """Run one drain step. The decision to force the drain is recorded first, so that later checks agree with it."""
     drainer, record = ctx.deps.drainer, ShutdownRecord.read(ctx.slot)
     if drainer.is_force_due(replace(snapshot, slot=ctx.slot)):
-        _write_record(ctx, replace(record, forced_at=snapshot.now.replace(microsecond=0)))
+        _write_record(ctx, replace(record, drain_forced_at=snapshot.now.replace(microsecond=0)))
     # The step that finishes the drain reports any pods that remain, and the wait for volumes begins after it. Steps
     # during that wait must not report those pods again.
     snapshot = replace(snapshot, slot=ctx.slot)
     return drainer.step(
         snapshot,
-        already_reported=record.detach_started_at is not None,
+        already_reported=record.volume_wait_started_at is not None,
         find_objection=partial(_wait_for_successor, ctx, snapshot),
     )
 
@@ -276,9 +276,9 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
     # This reconcile ends before it repeats any request that was denied earlier, so keep reporting those denials.
     ctx.deps.denials.keep_blocking_denials()
     record = ShutdownRecord.read(ctx.slot)
-    if wait.detach_started_at is not None and wait.detach_started_at != record.detach_started_at:
+    if wait.volume_wait_started_at is not None and wait.volume_wait_started_at != record.volume_wait_started_at:
         # Record when the wait for volumes began, so that a restart does not extend it.
-        _write_record(ctx, record.with_detach_start(wait.detach_started_at))
+        _write_record(ctx, record.with_detach_start(wait.volume_wait_started_at))
     raise RequeueError(wait.requeue_at, *wait.conditions)
 
 
@@ -319,7 +319,7 @@ def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
     return ctx.snapshot.shutdown_record.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
 
 
-def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str]) -> None:
+def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str | None]) -> None:
     """Lock the slot, write the annotations and add the operator's finalizer in one patch. Update `ctx.slot`."""
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
     ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations, finalizers=finalizers)
@@ -327,7 +327,7 @@ def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str]) -> Non
 
 def _write_record(ctx: TransitionContext, record: ShutdownRecord) -> None:
     """Write the record through `acquire`, which updates the slot lock and other annotations in one patch."""
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}
+    annotations = record.to_annotation()
     ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations)
 
 

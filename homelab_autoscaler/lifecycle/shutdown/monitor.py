@@ -10,7 +10,6 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events, power_on
@@ -138,12 +137,12 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         ended_record = record.ended(
             ended_at, sent_no_command=end.never_ran, unreachable=end.unreachable, last_error=end.last_error
         )
-        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = ended_record.serialize()
+        annotations |= ended_record.to_annotation()
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
         annotations |= pending_shutdown.completed_annotation(slot, ended_at)
         renewed_at = _renewal_at_confirmed_power_off(ctx, job)
         shut_down = power_on.record_after_shutdown(PowerOnRecord.read(slot), ctx.snapshot, renewed_at)
-        annotations |= shut_down.changes_to(slot)
+        annotations |= PowerOnRecord.changes(slot, shut_down)
     ctx.deps.locks.release_and_annotate(slot, annotations)
 
 
@@ -169,7 +168,7 @@ def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     if not record.in_progress or record.job_name != end.job_name:
         return
     ended_record = record.ended(ctx.snapshot.now, job_lost_reason=end.reason)
-    deps.locks.release_and_annotate(slot, {names.ANNOTATION_SHUTDOWN_RECORD: ended_record.serialize()})
+    deps.locks.release_and_annotate(slot, ended_record.to_annotation())
     settle = format_duration(timedelta(seconds=deps.settings.power_off_wait))
     message = f"{end.message}. If the machine is still on after {settle}, the shutdown is retried"
     deps.recorder.event(ctx.claim or slot, "Warning", end.reason, message)

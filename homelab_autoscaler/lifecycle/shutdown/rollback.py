@@ -65,8 +65,8 @@ def uncount_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
     # Without a claim, the attempt is in the shutdown record. `acquire` writes the record and keeps the lock.
     slot = deps.locks.refresh_slot(snapshot.slot)
     record = ShutdownRecord.read(slot)
-    if record.counted_job == job.name:
-        annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.without_attempt().serialize()}
+    if record.last_attempt_job_name == job.name:
+        annotations = record.without_attempt().to_annotation()
         deps.locks.acquire(slot, LockKind.SCALE_DOWN, annotations)
 
 
@@ -101,7 +101,7 @@ def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         return False
     if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
         return False  # The drain is over.
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: snapshot.shutdown_record.with_drain_paused().serialize()}
+    annotations = snapshot.shutdown_record.with_drain_paused().to_annotation()
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
     return True
 
@@ -115,9 +115,9 @@ def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str 
     record = ShutdownRecord.read(slot)
     if job_name and record.in_progress and record.job_name != job_name:
         return
-    annotations = {}
+    annotations: dict[str, str | None] = {}
     if record.in_progress:
-        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.aborted().serialize()
+        annotations |= record.aborted().to_annotation()
     deps.locks.release_and_annotate(slot, annotations)
 
 
@@ -174,5 +174,5 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     except NotFoundError:
         return
     record = ShutdownRecord.read(slot).rolled_back(job_name)
-    deps.locks.release(slot, {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()})
+    deps.locks.release(slot, record.to_annotation())
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, f"Job {job_name} was cancelled: {reason}")

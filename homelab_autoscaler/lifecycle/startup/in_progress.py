@@ -201,8 +201,8 @@ class StartupsInProgress:
         # Skip the annotation if no command was sent (`cancelled`), or if its claim has already provided a time.
         if pending is None or pending.cancelled or pending.claim_uid in yielded_claim_uids:
             return
-        if pending.committed_at is not None:
-            yield _PowerOn(pending.claim_uid, pending.committed_at)
+        if pending.pending_since is not None:
+            yield _PowerOn(pending.claim_uid, pending.pending_since)
 
 
 def circuit_limits(slots: Iterable[Node]) -> set[int]:

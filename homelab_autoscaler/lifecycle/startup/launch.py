@@ -33,6 +33,7 @@ from homelab_autoscaler.phase import Operation, describe_deletion, describe_fina
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -119,7 +120,8 @@ def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
     annotations = dict(new_annotation)
     if snapshot.power is PowerState.OFF:  # Otherwise the claim uses a running machine and sends no command.
-        annotations |= power_on.record_for_startup(snapshot, ctx.claim_uid, deps.settings).changes_to(ctx.slot)
+        record = power_on.record_for_startup(snapshot, ctx.claim_uid, deps.settings)
+        annotations |= PowerOnRecord.changes(ctx.slot, record)
     ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, annotations, finalizers=finalizers)
     if new_annotation and not ctx.job_may_exist:
         deps.unlaunched.add(snapshot.key, ctx.claim_uid)

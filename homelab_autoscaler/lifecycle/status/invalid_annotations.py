@@ -15,13 +15,8 @@ from homelab_api.meta import abbreviate
 from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
-from homelab_autoscaler.lifecycle.node.identity import recorded_identity
-from homelab_autoscaler.lifecycle.node.retention import LocalStorage
-from homelab_autoscaler.lifecycle.pause import PausedTimers
-from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from homelab_autoscaler.slot.record import record_types
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -33,18 +28,8 @@ _OWN_PREFIXES: Final = (f"{names.GROUP}/", f"{names.OPERATOR_DOMAIN}/", "5spot.f
 _MAX_LISTED: Final = 3
 
 _IS_VALID: Final[Mapping[str, Mapping[str, Callable[[Any, str], bool]]]] = {
-    "slot": {
-        names.ANNOTATION_PENDING_SHUTDOWN: lambda slot, _: PendingShutdown.read(slot) != PendingShutdown(),
-        names.ANNOTATION_LAST_RECLAIM: lambda slot, _: last_handled_request(slot) is not None,
-        names.ANNOTATION_MACHINE_IDENTITY: lambda slot, _: bool(recorded_identity(slot).id_keys),
-        names.ANNOTATION_LOCAL_STORAGE: lambda _, text: LocalStorage.parse(text) is not None,
-        names.ANNOTATION_LAST_ADDRESS: lambda _, text: annotation_values.read_address(text) is not None,
-        names.ANNOTATION_PROBE_RESULT: lambda slot, _: ProbeRecord.read(slot) != ProbeRecord(),
-    },
-    "claim": {
-        names.ANNOTATION_PAUSED_TIMERS: lambda claim, _: PausedTimers.read(claim) is not None,
-        names.ANNOTATION_END_REASON: lambda claim, text: end_reason(claim) == text,
-    },
+    "slot": {names.ANNOTATION_LAST_ADDRESS: lambda _, text: annotation_values.read_address(text) is not None},
+    "claim": {names.ANNOTATION_END_REASON: lambda claim, text: end_reason(claim) == text},
     "NodeReclaim": {
         names.ANNOTATION_LEAVE_ATTEMPTS: lambda _, text: (
             text == names.LEAVE_ATTEMPTS_DONE or annotation_values.read_count(text) is not None
@@ -52,7 +37,7 @@ _IS_VALID: Final[Mapping[str, Mapping[str, Callable[[Any, str], bool]]]] = {
     },
     "Job": {names.ANNOTATION_UNSUSPENDED_AT: lambda _, text: annotation_values.read_time(text) is not None},
 }
-"""By kind and annotation: whether the object's value is valid. Other annotations are only checked for their length."""
+"""The checks of annotations that are not records, by kind and key. Others are only checked for their length."""
 
 
 def invalid_annotation_condition(snapshot: SlotSnapshot) -> Condition | None:
@@ -86,7 +71,9 @@ def _problems(noun: str, obj: KubeObject) -> Iterator[str]:
     on_template = template_annotations(obj) if isinstance(obj, Job) else {}
     for key, text in (*obj.metadata.annotations.items(), *on_template.items()):
         is_too_long = len(text) > annotation_values.MAX_JSON_LENGTH and key.startswith(_OWN_PREFIXES)
-        if is_too_long or (key in checks and not checks[key](obj, text)):
+        record_type = record_types().get(key)
+        is_invalid_record = record_type and isinstance(obj, record_type.kind) and not record_type.is_valid(text)
+        if is_too_long or is_invalid_record or (key in checks and not checks[key](obj, text)):
             yield _describe(key, noun, obj, text)
 
 

@@ -19,6 +19,7 @@ from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.status import publish_condition_warnings
 from homelab_autoscaler.energy.record import record_energy
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
 from homelab_autoscaler.phase import (
@@ -29,6 +30,7 @@ from homelab_autoscaler.phase import (
     record_phase,
 )
 from homelab_autoscaler.runtime import ConflictError, MergePatch
+from homelab_autoscaler.slot.record import record_types
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -147,3 +149,14 @@ def patch_slot_metadata(client: Client, slot: Node, metadata: Mapping[str, objec
     """
     body = {"metadata": {**metadata, "resourceVersion": slot.metadata.resource_version}}
     client.patch(Node, slot.name, slot.namespace, MergePatch(body))
+
+
+def patch_slot_records(client: Client, recorder: EventRecorder, slot: Node, changes: Mapping[str, str | None]) -> bool:
+    """Apply the result of `Record.changes`, and report each invalid value that this overwrites. Return False for {}."""
+    if changes:
+        patch_slot_metadata(client, slot, {"annotations": changes})
+    for key, value in changes.items():
+        if key in slot.metadata.annotations and not record_types()[key].is_valid(slot.metadata.annotations[key]):
+            message = f"annotation {key} had an invalid value, so it was {'replaced' if value else 'removed'}"
+            recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
+    return bool(changes)

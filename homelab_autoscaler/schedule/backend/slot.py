@@ -61,7 +61,7 @@ from homelab_autoscaler.schedule.slot_schedule import (
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.stagger import StartupStagger
 from homelab_autoscaler.schedule.table import ScheduleAction
-from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -360,7 +360,7 @@ def plan_return(
 
     Both are None if there is no reclaim, or if it is still in progress or already being returned.
     """
-    reclaim, handled_request = snapshot.reclaim, last_handled_request(snapshot.slot)
+    reclaim, handled_request = snapshot.reclaim, LastReclaim.read(snapshot.slot)
     if reclaim is None or handled_request is None or snapshot.needs_ejection(reclaim) or reclaim.deleting:
         return None, None
     status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.node_name, snapshot.now)

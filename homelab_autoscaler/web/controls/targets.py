@@ -6,7 +6,6 @@ import hashlib
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Final, Self, TypeAlias
 
-from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.reclaims import find_reclaim
@@ -185,7 +184,7 @@ class PoolTarget:
     @property
     def revision(self) -> str:
         """Changes whenever an action on the target would have a different effect."""
-        return _digest(self.obj.uid, self.obj.metadata.annotations.get(names.ANNOTATION_FREEZE))
+        return _digest(self.obj.uid, self.obj.metadata.annotations.get(Freeze.annotation))
 
     @property
     def zone(self) -> str:

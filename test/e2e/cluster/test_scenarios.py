@@ -12,6 +12,7 @@ from installed.claims import claim_body
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 from kube_sandbox.apimachinery.objects import condition_is, uid
 
 # Each wait has its own timeout and error message, so the pytest timeout is disabled.
@@ -186,7 +187,7 @@ def test_labels_taints_and_annotations_survive_a_power_cycle(request, pool, inst
     pool.delete_claim(machine)
     pool.until_off(machine)
     forgery = ("annotate", IN_POOLS, "--overwrite", f"nodes.{names.GROUP}/{machine.name}")
-    assert "only the operator" in cluster.kubectl(*forgery, f"{names.ANNOTATION_REMEMBERED_NODE}=", check=False).stderr
+    assert "only the operator" in cluster.kubectl(*forgery, f"{RememberedNode.annotation}=", check=False).stderr
     pool.create_claim(machine, "again")
     pool.until_ready(machine)
 

@@ -30,6 +30,7 @@ from homelab_autoscaler.actions import reclaims
 from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -404,7 +405,7 @@ def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
     if case.operation == "return":
         commands = commands[2:]  # Skip the power cycle that prepared the machine.
     assert all(one != other for one, other in pairwise(commands)), f"a command was repeated: {commands}"
-    assert names.ANNOTATION_PENDING_SHUTDOWN not in cluster.slot(machine).metadata.annotations
+    assert PendingShutdown.annotation not in cluster.slot(machine).metadata.annotations
     if case.operation == "boot" and not case.restarted:
         assert commands[:1] != ["off"], "a machine that was never powered on needs no shutdown"
     # A shutdown Job is garbage collected after ten minutes. Its result is lost if it could not be recorded by then.

@@ -9,8 +9,8 @@ from virtual.cluster import VirtualCluster
 from virtual.denials import DENIAL_RESPONSES, RequestDenier, RequestPattern
 from virtual.queries import job_commands
 
-from homelab_api import names
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -88,7 +88,7 @@ def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denie
     denier.deny(denied_request, DENIAL_RESPONSES["policy"])
     claim = cluster.create_claim()
     cluster.run(60)
-    assert names.ANNOTATION_PENDING_SHUTDOWN in cluster.slot().metadata.annotations
+    assert PendingShutdown.annotation in cluster.slot().metadata.annotations
     if claim_deleted:
         cluster.delete_claim(claim)
     cluster.until("ended", lambda: not any(entry.active for entry in cluster.claims()), within=1000)

@@ -120,7 +120,7 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
         patch = MergePatch({"metadata": {"finalizers": None}})
         cluster.client.patch(type(claim), claim.name, "lab", patch)
         cluster.client.patch(
-            Node, "m", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: None}}})
+            Node, "m", "lab", MergePatch({"metadata": {"annotations": {PendingShutdown.annotation: None}}})
         )
         cluster.client.delete(type(claim), claim.name, "lab")
         cluster.start()
@@ -134,7 +134,7 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
     assert not cluster.node().spec.taints
     assert [job for job in cluster.jobs() if "shutdown" in job.name] == []
     record = ShutdownRecord.read(cluster.slot())
-    assert record.start_times == ()
+    assert record.recent_start_times == ()
     assert record.attempts == 0
     assert not record.in_progress
     if cluster.refetch(claim) is not None:

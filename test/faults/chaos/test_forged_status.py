@@ -12,6 +12,7 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
@@ -127,7 +128,7 @@ SLOT_ANNOTATION_KEYS = (
     names.ANNOTATION_LOCK_TIMEOUT,
     names.ANNOTATION_LOCK_OWNER,
     names.ANNOTATION_SHUTDOWN_SEQUENCE,
-    names.ANNOTATION_SHUTDOWN_RECORD,
+    ShutdownRecord.annotation,
     names.ANNOTATION_RETURN_UNTIL,
 )
 

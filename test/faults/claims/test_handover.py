@@ -12,7 +12,6 @@ from virtual.cluster import NAMESPACE, START
 from virtual.queries import job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
 from homelab_api.meta import format_time
@@ -21,6 +20,8 @@ from homelab_autoscaler.claim.names import claim_name
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as cli_claim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 pytestmark = pytest.mark.faults
 
@@ -40,7 +41,7 @@ def requesting(cluster):
 
 
 def freeze_until(cluster, minute):
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: format_time(at(minute))})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: format_time(at(minute))})
 
 
 def restart(cluster, *, dry_run):
@@ -62,7 +63,7 @@ def expect_handover(cluster, predecessor, call):
     (successor,) = (claim for claim in cluster.claims() if claim.holds_machine)
     assert successor.name == claim_name("m", slot.uid, predecessor.uid)
     assert successor.committed
-    assert successor.uid in slot.metadata.annotations[names.ANNOTATION_PENDING_SHUTDOWN]
+    assert successor.uid in slot.metadata.annotations[PendingShutdown.annotation]
     assert (slot.status.last_claim.uid, slot.status.last_claim.reason) == (predecessor.uid, "Superseded")
     assert not cluster.node().spec.unschedulable
     assert job_commands(cluster) == ["on"]
@@ -124,7 +125,7 @@ def test_postponed_release_happens_when_the_freeze_ends(cluster, cause, ends_ear
     cluster.run(170)
     assert len(requesting(cluster)) == 1
     if ends_early:
-        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: None})
+        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: None})
     cluster.until("off", lambda: cluster.power() == "off", within=30)
 
 

@@ -7,7 +7,6 @@ import pytest
 from virtual.cluster import VirtualCluster
 from virtual.queries import is_off_and_idle, job_commands
 
-from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
@@ -15,6 +14,7 @@ from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.controllers import intents, setup
 from homelab_autoscaler.lifecycle.intent import Intent, IntentRow, Release
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.explain import expiry
 
 pytestmark = pytest.mark.faults
@@ -106,7 +106,7 @@ def test_freeze_postpones_the_release(cluster):
     request_backup(cluster, 40)
     cluster.until("ready", lambda: ready_calls(cluster))
     end = format_time(cluster.time.now() + timedelta(seconds=90))
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: end})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: end})
     cluster.run(88)
     assert ready_calls(cluster) == [BACKUP.call]
     cluster.run(4)

@@ -20,10 +20,11 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as cli_claim
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 pytestmark = pytest.mark.faults
 
@@ -41,7 +42,7 @@ def add_overdue(cluster, name="m", *, days=15, **machine):
 
 
 def store(cluster, value, name="m"):
-    cluster.annotate(cluster.slot(name), {names.ANNOTATION_MAINTENANCE: value.serialize()})
+    cluster.annotate(cluster.slot(name), {MaintenanceRecord.annotation: value.serialize()})
 
 
 def record(cluster, name="m"):
@@ -192,7 +193,7 @@ def _schedule(cluster, *, is_open=True, kill_switch=False):
 
 BLOCKERS = {
     "freeze": lambda c, on: c.annotate(
-        c.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2100-01-01T00:00:00Z" if on else None}
+        c.get(Group, "pool"), {Freeze.annotation: "2100-01-01T00:00:00Z" if on else None}
     ),
     "reclaim": _reclaim,
     "paused": lambda c, on: c.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"paused": on}})),
@@ -211,7 +212,7 @@ def test_wake_waits_until_its_blocker_is_gone(cluster, blocker):
     add_overdue(cluster)
     BLOCKERS[blocker](cluster, on=True)
     cluster.run(20)
-    assert (cluster.claims(), record(cluster).wake_at) == ([], None)
+    assert (cluster.claims(), record(cluster).last_wake_at) == ([], None)
     BLOCKERS[blocker](cluster, on=False)
     cluster.until("it is on", lambda: cluster.power() == "up", within=1000 if blocker == "reclaim" else 20, step=5)
 
@@ -392,7 +393,7 @@ def test_retry_delay_doubles_up_to_the_off_time(cluster, failures, hours):
     enable(cluster)
     cluster.add_machine(**FAST)
     missed_at = cluster.clock.now() - timedelta(hours=hours, seconds=-20)
-    store(cluster, MaintenanceRecord(START - timedelta(days=99), missed_at=missed_at, failures=failures))
+    store(cluster, MaintenanceRecord(START - timedelta(days=99), wake_missed_at=missed_at, failures=failures))
     cluster.run(15)
     assert cluster.claims() == []
     cluster.run(6)
@@ -435,13 +436,13 @@ def test_dry_run_reports_no_power_on_for_a_user_who_claims_a_booting_machine(clu
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("MAINT-1")
-@pytest.mark.parametrize("value", ["[]", "{", '{"offSince":"2900-01-01T00:00:00Z","failures":-1,"failure":[]}'])
+@pytest.mark.parametrize("value", ["[]", "{", '{"offSince":"2900-01-01T00:00:00Z","failures":-1,"wasOn":[]}'])
 def test_invalid_record_is_replaced_and_is_removed_with_the_setting(cluster, value):
     enable(cluster)
     cluster.add_machine(**FAST)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_MAINTENANCE: value})
+    cluster.annotate(cluster.slot(), {MaintenanceRecord.annotation: value})
     cluster.run(2)
     assert (record(cluster), cluster.claims()) == (MaintenanceRecord(START + timedelta(seconds=1)), [])
     cluster.apply_group(maintenance=None)
     cluster.run(2)
-    assert names.ANNOTATION_MAINTENANCE not in cluster.slot().metadata.annotations
+    assert MaintenanceRecord.annotation not in cluster.slot().metadata.annotations

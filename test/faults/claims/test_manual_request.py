@@ -8,7 +8,6 @@ import pytest
 from virtual.cluster import NAMESPACE
 from virtual.queries import job_commands
 
-from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.names import claim_provider_id
@@ -17,6 +16,9 @@ from homelab_autoscaler.cli.commands import claim as cli_claim
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.manual_request import ManualRequest
+from homelab_autoscaler.slot.record import operator_only_annotations
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
@@ -33,7 +35,8 @@ def _connect_commands(cluster, monkeypatch):
 
 
 def request(cluster):
-    return cluster.slot().metadata.annotations.get(names.ANNOTATION_MANUAL_REQUEST)
+    record = ManualRequest.read(cluster.slot())
+    return record and record.claim_uid
 
 
 def active(cluster):
@@ -161,7 +164,7 @@ def test_request_ends_while_no_claim_is_active(cluster, ending):
 def test_request_ends_when_its_claim_is_deleted_while_the_operator_is_down(cluster, state):
     cluster.add_machine(boot_seconds=3)
     if state == "pending":
-        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T09:00:20Z"})
+        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T09:00:20Z"})
     claim = cluster.create_claim(call=Call.MANUAL)
     cluster.until(state, lambda: request(cluster) == claim.uid and cluster.phase(claim) == state)
     cluster.kill_operator()
@@ -200,10 +203,13 @@ def test_autoscaler_cannot_cancel_a_manual_request(cluster):
     "value", ["true", "[" * 5000, "the UID of a claim that had an end"], ids=["true", "junk", "uid"]
 )
 def test_forged_annotation_is_removed_and_starts_nothing(cluster, value):
-    assert names.ANNOTATION_MANUAL_REQUEST in names.OPERATOR_ONLY_ANNOTATIONS
+    assert ManualRequest.annotation in operator_only_annotations()
     cluster.add_machine()
     expired = cluster.create_claim(call=Call.MANUAL, expires_at=cluster.clock.now())
     cluster.run(1)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_MANUAL_REQUEST: expired.uid if "UID" in value else value})
+    text = ManualRequest(expired.uid).serialize() if "UID" in value else value
+    cluster.annotate(cluster.slot(), {ManualRequest.annotation: text})
     cluster.run(20)
+    assert ManualRequest.annotation not in cluster.slot().metadata.annotations
+    assert any(event.reason == "AnnotationUnreadable" for event in cluster.reported) == ("UID" not in value)
     assert (request(cluster), active(cluster), cluster.jobs()) == (None, [], [])

@@ -9,7 +9,6 @@ import yaml
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 
-from homelab_api import names
 from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.cli.commands.doctor import run_checks
@@ -109,7 +108,7 @@ def test_doctor_passes_while_a_claim_waits_for_a_freeze_to_end(cluster):
     cluster.add_machine(boot_seconds=10)
     now = cluster.time.now().replace(microsecond=0)
     freeze = Freeze(now + timedelta(hours=1), now, "maintenance")
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze.serialize()})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: freeze.serialize()})
     cluster.create_claim(call=Call.MANUAL)
     stays_healthy_until(cluster, "pending")
     assert cluster.condition(cluster.slot(), "Waiting").status == "True"

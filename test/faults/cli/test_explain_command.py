@@ -14,6 +14,7 @@ from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
@@ -161,7 +162,7 @@ def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain,
     cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
     assert "The claim expires, and the machine is drained" in " ".join(explain("m").split())
     if blocker == "freeze":
-        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
+        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
     else:
         patch_node(cluster, {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}})
     assert "The claim expires. The machine stays on" in " ".join(explain("m").split())

@@ -13,6 +13,7 @@ from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.pods import pending_pod_references
 from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 
@@ -96,7 +97,7 @@ def test_pod_that_bypasses_the_scheduler_gets_advice(cluster, cli):
 
 
 def test_frozen_pool_is_explained_and_the_pod_is_counted(cluster, cli):
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
     create_pod(cluster)
     assert "m is in a frozen pool. Run `homelab-autoscaler unfreeze POOL`." in cli("explain", "pod/app")
     assert "Pending pods that no machine can take: 1" in cli("status")

@@ -6,12 +6,12 @@ from datetime import timedelta
 import pytest
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
-from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.v2alpha1 import Call, Group
 from homelab_autoscaler.doctor.features import check_wake_on_demand
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 
@@ -103,7 +103,7 @@ def test_drain_names_the_ups_timeout_and_stops_when_power_returns(cluster, cli):
 def test_freeze_that_blocks_shedding_is_a_warning(cluster, cli):
     cluster.apply_group(ups=UPS_SPEC)
     cluster.claim_and_wait_until_ready()
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
     report(cluster, BATTERY)
     for output in (cli("status"), cli("explain", "m")):
         assert "Its machines are not shed" in output

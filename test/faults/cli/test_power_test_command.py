@@ -14,6 +14,8 @@ from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
@@ -48,7 +50,7 @@ def run_power_test(cluster, on_sleep=lambda: None, *, confirmed=True):
 
 
 def is_under_test(cluster):
-    return names.ANNOTATION_POWER_CYCLE_TEST in cluster.slot().metadata.annotations
+    return PowerTest.annotation in cluster.slot().metadata.annotations
 
 
 def ready_claim_calls(cluster):
@@ -196,7 +198,7 @@ def _add_blocking_pdb(cluster):
 
 def _start_test_on_other_slot(cluster):
     cluster.add_machine("n")
-    patch_metadata(cluster, Node, "n", annotations={names.ANNOTATION_POWER_CYCLE_TEST: "{}"})
+    patch_metadata(cluster, Node, "n", annotations={PowerTest.annotation: "{}"})
 
 
 BLOCKERS = {
@@ -208,7 +210,7 @@ BLOCKERS = {
     ),
     "needed to power it on again": lambda c: c.create_pod("renamed", labels={names.LABEL_MANAGER: "true"}),
     "runs the operator": lambda c: c.create_pod("manager", labels={"app.kubernetes.io/name": "homelab-autoscaler"}),
-    "is frozen": lambda c: patch_metadata(c, Group, "pool", annotations={names.ANNOTATION_FREEZE: "for ever"}),
+    "is frozen": lambda c: patch_metadata(c, Group, "pool", annotations={Freeze.annotation: "for ever"}),
     "is in use by claim": lambda c: c.delete_claim(c.claims()[0]),
 }
 """Maps a part of the expected error to the change that causes it."""
@@ -225,10 +227,12 @@ def test_failed_precondition_is_reported_and_nothing_is_written(adopted_cluster,
     assert len(adopted_cluster.writes()) == before
 
 
-@pytest.mark.parametrize("text", ["", "[]", json.dumps({"until": "2900-01-01T00:00:00Z", "found": [], "by": 1})])
+@pytest.mark.parametrize(
+    "text", ["", "[]", json.dumps({"until": "2900-01-01T00:00:00Z", "previousClaimSource": [], "startedBy": 1})]
+)
 def test_invalid_power_test_annotation_does_not_block_scale_up(cluster, text):
     cluster.add_machine()
-    patch_metadata(cluster, Node, "m", annotations={names.ANNOTATION_POWER_CYCLE_TEST: text})
+    patch_metadata(cluster, Node, "m", annotations={PowerTest.annotation: text})
     cluster.run(5)
     assert cluster.claims() == []
     assert cluster.increase_size()

@@ -16,6 +16,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim
 from homelab_autoscaler.demand.idle import release_due_at
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.kubelet.runtime import RUN_SECONDS
 
 pytestmark = pytest.mark.faults
@@ -401,7 +402,7 @@ def test_scale_down_disabled_of_a_user_keeps_the_machine(cluster):
 def test_freeze_postpones_the_release_until_its_end(cluster):
     boot(cluster, "m")
     until = cluster.time.now() + timedelta(seconds=2 * TIMEOUT)
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: format_time(until)})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: format_time(until)})
     expect_release_after(cluster, 2 * TIMEOUT)
 
 

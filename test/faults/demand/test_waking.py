@@ -15,10 +15,11 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from kube_sandbox.kubelet.runtime import EXIT_CODE, RUN_SECONDS
 
 ON_B = {"kubernetes.io/hostname": "node-b"}
@@ -166,7 +167,7 @@ def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluste
     add_pool(cluster)
     cluster.apply_schedule(mode="OnDemand")
     until = format_time(cluster.time.now() + timedelta(minutes=2))
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: f'{{"until":"{until}","reason":"private"}}'})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: f'{{"until":"{until}","reason":"private"}}'})
     add_pod(cluster)
     cluster.advance_to("09:04")
     assert cluster.claims() == []
@@ -178,7 +179,7 @@ def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluste
 def test_pod_does_not_wait_for_a_claim_that_a_freeze_keeps_from_starting(cluster):
     add_pool(cluster, "a")
     add_pool(cluster, "b", group="other")
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T19:00:00Z"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T19:00:00Z"})
     cluster.create_manual_claim("waiting", "a")
     add_pod(cluster)
     cluster.run(3)

@@ -13,6 +13,7 @@ from homelab_api.core import CoreNode, Pod
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 
@@ -52,7 +53,7 @@ def finish_pull(cluster, command):
 
 def freeze(cluster):
     until = format_time(cluster.time.now() + timedelta(seconds=120))
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
 
 
 def reclaim(cluster):

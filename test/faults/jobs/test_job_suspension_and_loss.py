@@ -202,13 +202,13 @@ def test_suspended_job_missing_from_shutdown_record_is_recorded_before_it_runs(c
     cluster.kill_operator()
     (job,) = cluster.jobs()
     shutdown_record = ShutdownRecord().serialize()
-    body = {"metadata": {"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: shutdown_record}}}
+    body = {"metadata": {"annotations": {ShutdownRecord.annotation: shutdown_record}}}
     cluster.client.patch(Node, "m", "lab", MergePatch(body))
     cluster.start()
     cluster.until("command sent", lambda: cluster.commands() == ["off"], step=0.2)
     record = ShutdownRecord.read(cluster.slot())
     assert record.job_name == job.name
-    assert record.counted_job == job.name
+    assert record.last_attempt_job_name == job.name
     assert record.in_progress
 
 

@@ -11,6 +11,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 pytestmark = pytest.mark.faults
 
@@ -70,7 +72,7 @@ def test_drift_is_reverted_and_dropped_keys_are_removed(cluster, state):
     cluster.apply_group(nodeObjects="Keep")
     boot(cluster, **SPEC)
     if state == "frozen":
-        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "work"})
+        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "work"})
     if state == "reclaimed":
         cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
     cluster.run(5)
@@ -96,7 +98,7 @@ def test_taints_are_restored_only_while_the_claim_is_ready(cluster):
     cluster.set_taints(mine)
     cluster.run(1)
     assert taints() == [mine, gpu]
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "work"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "work"})
     cluster.delete_claim(claim)
     cluster.run(1)
     cluster.set_taints(mine)
@@ -163,7 +165,7 @@ def test_record_removes_the_keys_of_another_installation_but_no_reserved_key(clu
     cluster.run(5)
     expected = labels | annotations | {names.LABEL_NAMESPACE: NAMESPACE}
     assert on_node(cluster, APPLIED | expected) == expected
-    assert "rack" not in cluster.slot().metadata.annotations[names.ANNOTATION_REMEMBERED_NODE]
+    assert "rack" not in cluster.slot().metadata.annotations[RememberedNode.annotation]
 
 
 @pytest.mark.exhaustive

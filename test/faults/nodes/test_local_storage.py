@@ -3,10 +3,10 @@
 import pytest
 from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 
-from homelab_api import names
 from homelab_api.core import CoreNode, CSINode, PersistentVolume, VolumeAttachment
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.local_storage import LocalStorage
 
 pytestmark = pytest.mark.faults
 
@@ -118,7 +118,7 @@ def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
     "value", ["", "null", "[1]", '{"reason":[],"detail":1}', "[" * 5000], ids=lambda text: text[:9]
 )
 def test_unreadable_stored_answer_keeps_node(cluster, value):
-    power_off(cluster, boot(cluster), lambda: cluster.annotate(cluster.slot(), {names.ANNOTATION_LOCAL_STORAGE: value}))
+    power_off(cluster, boot(cluster), lambda: cluster.annotate(cluster.slot(), {LocalStorage.annotation: value}))
     assert outcome(cluster) == (True, "StorageUnknown")
 
 

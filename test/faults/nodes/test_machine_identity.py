@@ -5,6 +5,7 @@ import pytest
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.machine_identity import MachineIdentity
 
 IDENTITY_A = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
 IDENTITY_B = ("bbbbbbbb-1111-2222-3333-444444444444", "b" * 31 + "1")
@@ -83,7 +84,7 @@ def test_removing_identity_annotation_lets_another_slot_use_machine(cluster):
     claim = boot_wrong_machine(cluster)
     cluster.run(60)
     assert cluster.condition(cluster.slot("a"), "WrongMachine")
-    clear_identity = MergePatch({"metadata": {"annotations": {names.ANNOTATION_MACHINE_IDENTITY: None}}})
+    clear_identity = MergePatch({"metadata": {"annotations": {MachineIdentity.annotation: None}}})
     cluster.client.patch(Node, "b", "lab", clear_identity)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=200)
     assert not cluster.condition(cluster.slot("a"), "WrongMachine")
@@ -213,7 +214,7 @@ def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
         cluster.change_hardware_ids("a", *identity)
         claim = cluster.claim_and_wait_until_ready("a")
         cluster.run(5)
-        record = cluster.slot("a").metadata.annotations[names.ANNOTATION_MACHINE_IDENTITY]
+        record = cluster.slot("a").metadata.annotations[MachineIdentity.annotation]
         _, machine_id = identity
         assert (machine_id or IDENTITY_B[1]) in record, "an empty identity keeps the previous record"
         cluster.delete_claim(claim)
@@ -233,7 +234,7 @@ def test_recording_identity_needs_no_extra_write(cluster):
         counts.append(len([w for w in operator_writes if name in str(w.name)]))
     writes_without_identity, writes_with_identity = counts
     assert writes_with_identity == writes_without_identity
-    assert cluster.slot("b").metadata.annotations[names.ANNOTATION_MACHINE_IDENTITY]
+    assert cluster.slot("b").metadata.annotations[MachineIdentity.annotation]
 
 
 @pytest.mark.slow
@@ -241,11 +242,11 @@ def test_missing_identity_of_ready_machine_is_recorded_after_restart(cluster):
     cluster.add_machine("a", hardware_ids=IDENTITY_A)
     cluster.claim_and_wait_until_ready("a")
     cluster.client.patch(
-        Node, "a", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_MACHINE_IDENTITY: None}}})
+        Node, "a", "lab", MergePatch({"metadata": {"annotations": {MachineIdentity.annotation: None}}})
     )
     cluster.restart()
     cluster.run(30)
-    assert IDENTITY_A[1] in cluster.slot("a").metadata.annotations[names.ANNOTATION_MACHINE_IDENTITY]
+    assert IDENTITY_A[1] in cluster.slot("a").metadata.annotations[MachineIdentity.annotation]
 
 
 def rotate_node_names(cluster, new_node_of):
@@ -283,7 +284,7 @@ def test_machines_with_swapped_node_names_are_not_powered_off(cluster, new_node_
 @pytest.mark.exhaustive
 def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(cluster):
     claims = rotate_node_names(cluster, {"a": "b", "b": "a"})
-    clear_identity = MergePatch({"metadata": {"annotations": {names.ANNOTATION_MACHINE_IDENTITY: None}}})
+    clear_identity = MergePatch({"metadata": {"annotations": {MachineIdentity.annotation: None}}})
     for name in ("a", "b"):
         cluster.client.patch(Node, name, "lab", clear_identity)
     cluster.run(10)
@@ -291,7 +292,7 @@ def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(clust
         assert not cluster.condition(cluster.slot(name), "WrongMachine")
         assert cluster.slot(name).status.phase == "ready"
         assert cluster.phase(claim) == "ready"
-        assert names.ANNOTATION_MACHINE_IDENTITY in cluster.slot(name).metadata.annotations
+        assert MachineIdentity.annotation in cluster.slot(name).metadata.annotations
 
 
 @pytest.mark.slow

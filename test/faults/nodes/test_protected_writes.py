@@ -17,6 +17,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ScheduledMac
 from homelab_api.v2alpha1 import Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 pytestmark = pytest.mark.faults
 
@@ -194,7 +195,7 @@ def test_node_with_a_restricted_label_is_kept_and_the_label_is_not_remembered(cl
     cluster.run(120)
     assert cluster.power() == "off"
     assert TRUSTED in cluster.node().metadata.labels
-    assert TRUSTED not in cluster.slot().metadata.annotations[names.ANNOTATION_REMEMBERED_NODE]
+    assert TRUSTED not in cluster.slot().metadata.annotations[RememberedNode.annotation]
 
 
 @pytest.mark.parametrize(

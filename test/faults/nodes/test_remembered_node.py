@@ -13,6 +13,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node, SlotCondition
 from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode
 
 IDS = ("4c4c4544-0042-3510-8052-b4c04f4d4e31", "0123456789abcdef0123456789abcdef")
@@ -115,7 +116,7 @@ def test_stale_node_is_remembered_before_a_boot_deletes_it(cluster):
 @pytest.mark.requirement("NODEMETA-4")
 def test_node_is_kept_if_its_record_cannot_be_written(cluster):
     def deny_record(method, target, body):
-        if names.ANNOTATION_REMEMBERED_NODE.encode() in body:
+        if RememberedNode.annotation.encode() in body:
             raise ForbiddenError(f"{method} {target} is forbidden", status=403)
 
     adopt(cluster)
@@ -169,7 +170,7 @@ def test_node_that_registered_while_operator_was_down_gets_only_missing_keys(clu
 def test_machine_powered_on_manually_during_a_freeze_is_restored(cluster):
     adopt(cluster)
     power_off(cluster)
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2030-01-01T00:00:00Z"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2030-01-01T00:00:00Z"})
     cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("registered", lambda: cluster.node() is not None)
     assert user_metadata(cluster) == EVERYTHING
@@ -231,7 +232,7 @@ def test_annotation_that_does_not_fit_is_reported_and_the_rest_is_restored(clust
     adopt(cluster)
     edit_node(cluster, annotations={"example.com/huge": "x" * 100_000})
     power_off(cluster)
-    assert len(cluster.slot().metadata.annotations[names.ANNOTATION_REMEMBERED_NODE]) <= MAX_RECORD_BYTES
+    assert len(cluster.slot().metadata.annotations[RememberedNode.annotation]) <= MAX_RECORD_BYTES
     assert "example.com/huge" in cluster.condition(cluster.slot(), SlotCondition.NODE_METADATA_DROPPED).message
     assert "NodeMetadataDropped" in cluster.reasons("m")
     cluster.claim_and_wait_until_ready()
@@ -262,7 +263,7 @@ def test_forged_record_cannot_reclaim_or_protect_a_machine_without_the_policy(cl
         "annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"},
         "taints": [{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}],
     }
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_REMEMBERED_NODE: json.dumps(forged)})
+    cluster.annotate(cluster.slot(), {RememberedNode.annotation: json.dumps(forged)})
     cluster.claim_and_wait_until_ready()
     node = cluster.node()
     assert (node.metadata.labels["gpu"], node.spec.taints) == ("yes", [])
@@ -273,7 +274,7 @@ def test_forged_record_cannot_reclaim_or_protect_a_machine_without_the_policy(cl
 @pytest.mark.requirement("NODEMETA-9")
 def test_unreadable_record_is_reported_and_rebuilt(cluster):
     adopt(cluster)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_REMEMBERED_NODE: "[" * 10_000})
+    cluster.annotate(cluster.slot(), {RememberedNode.annotation: "[" * 10_000})
     cluster.run(1)
     assert "AnnotationUnreadable" in cluster.reasons("m")
     assert RememberedNode.read(cluster.slot()).labels == LABELS

@@ -19,11 +19,14 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
-from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX, ProbeRecord
+from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.probe_record import ProbeRecord
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -135,8 +138,8 @@ def test_unreachable_machine_that_never_booted_gets_one_shutdown_attempt(redfish
     assert "could not reach the machine (no response: ssh: the machine did not respond for 30s)" in unknown.message
     redfish_cluster.run(3600)
     assert len(shutdown_jobs(redfish_cluster)) == 1
-    record = json.loads(redfish_cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD])
-    assert record["releases"] == [], "no power command, so nothing for PowerFlapping to count"
+    record = json.loads(redfish_cluster.slot().metadata.annotations[ShutdownRecord.annotation])
+    assert "recentStartTimes" not in record, "no power command, so nothing for PowerFlapping to count"
 
 
 def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(redfish_cluster):
@@ -264,8 +267,8 @@ def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
     redfish_cluster.until(
         "reported", lambda: "cannot start: ImagePullBackOff" in str(redfish_cluster.slot().status.conditions), within=10
     )
-    redfish_cluster.until("timed out", lambda: ProbeRecord.read(redfish_cluster.slot()).answer, within=150, step=10)
-    assert ProbeRecord.read(redfish_cluster.slot()).answer == "ImagePullBackOff: no such image"
+    redfish_cluster.until("timed out", lambda: ProbeRecord.read(redfish_cluster.slot()).message, within=150, step=10)
+    assert ProbeRecord.read(redfish_cluster.slot()).message == "ImagePullBackOff: no such image"
 
 
 @pytest.mark.exhaustive
@@ -303,10 +306,10 @@ def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
     redfish_cluster.scripts.scripts.clear()
     request_probe(redfish_cluster, "2")
     redfish_cluster.until(
-        "answered", lambda: "the machine is on" in ProbeRecord.read(redfish_cluster.slot()).answer, within=60
+        "answered", lambda: "the machine is on" in ProbeRecord.read(redfish_cluster.slot()).message, within=60
     )
     redfish_cluster.run(30)
-    assert ProbeRecord.read(redfish_cluster.slot()).trigger == "2"
+    assert ProbeRecord.read(redfish_cluster.slot()).request == "2"
 
 
 def test_machine_details_show_the_result_of_a_driver_as_a_sentence(redfish_cluster):
@@ -323,7 +326,7 @@ def test_probe_with_a_transcript_is_kept_until_the_next_probe_or_its_ttl(redfish
         request_probe(redfish_cluster, value)
         redfish_cluster.run(30)
         record = ProbeRecord.read(redfish_cluster.slot())
-        assert (record.trigger, record.result.power) == (value, "off")
+        assert (record.request, record.result.power) == (value, "off")
         return [job.name for job in redfish_cluster.jobs()]
 
     (first,), (second,) = probe(f"{DEBUG_PROBE_PREFIX}1"), probe(f"{DEBUG_PROBE_PREFIX}2")
@@ -413,7 +416,7 @@ def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, k
 @pytest.mark.requirement("SEC-14")
 def test_login_can_be_checked_during_a_freeze_without_a_power_command(redfish_cluster):
     until = format_time(redfish_cluster.time.now() + timedelta(hours=1))
-    redfish_cluster.annotate(redfish_cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    redfish_cluster.annotate(redfish_cluster.get(Group, "pool"), {Freeze.annotation: until})
     redfish_cluster.run(10)
     request_probe(redfish_cluster, "1")
     redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).result, within=60)
@@ -430,9 +433,9 @@ def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish
     request_probe(redfish_cluster, "1")
     redfish_cluster.run(5)
     assert probe_count(redfish_cluster) == 0
-    redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).answer, within=90)
+    redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).message, within=90)
     assert probe_count(redfish_cluster) == 1
-    assert ProbeRecord.read(redfish_cluster.slot()).contradictions == 0
+    assert ProbeRecord.read(redfish_cluster.slot()).mismatches == 0
 
 
 @pytest.mark.slow
@@ -450,7 +453,7 @@ def test_probe_without_response_fails_only_while_the_node_is_running(redfish_clu
 def test_probe_of_slot_without_driver_is_answered_without_job(cluster):
     cluster.add_machine()
     request_probe(cluster, "1")
-    cluster.until("answered", lambda: "no power driver" in ProbeRecord.read(cluster.slot()).answer, within=30)
+    cluster.until("answered", lambda: "no power driver" in ProbeRecord.read(cluster.slot()).message, within=30)
     assert probe_count(cluster) == 0
     assert power_condition(cluster) is None
 
@@ -556,7 +559,7 @@ def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, confi
     script_driver_result(cluster, "query", 0, "wakeOnLan: found", mac_address="52:54:00:12:34:ab")
     probe_request = {"annotations": {names.ANNOTATION_PROBE: f"{MAC_PROBE_PREFIX}1"}}
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": probe_request}))
-    cluster.until("answered", lambda: ProbeRecord.read(cluster.slot()).answer, within=30)
+    cluster.until("answered", lambda: ProbeRecord.read(cluster.slot()).message, within=30)
     probe_pod = next(write.after for write in cluster.writes() if write.resource == "pods" and "probe" in write.name)
     assert probe_pod["spec"]["hostNetwork"]
     assert "lastAddress" in probe_pod["metadata"]["annotations"][names.ANNOTATION_POWER_REQUEST]

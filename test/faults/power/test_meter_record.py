@@ -8,10 +8,10 @@ from homelab_api.core import Job
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
-from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.probe_record import ProbeRecord
 
 pytestmark = pytest.mark.faults
 

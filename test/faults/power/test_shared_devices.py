@@ -5,9 +5,9 @@ from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import job_commands
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.device_conflicts import PowerDevices, SharedDevices
 
 pytestmark = [pytest.mark.faults, pytest.mark.requirement("FAULT-145")]
 
@@ -45,7 +45,7 @@ def contest_between_running_machines(cluster, *, recorded):
     cluster.kill_operator()
     point_at(cluster, "old", "new")
     if not recorded:
-        cluster.annotate(cluster.slot("new"), {names.ANNOTATION_POWER_DEVICES: None})
+        cluster.annotate(cluster.slot("new"), {PowerDevices.annotation: None})
     cluster.start()
     cluster.run(2)
     return claims
@@ -126,7 +126,7 @@ def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, re
     claims = contest_between_running_machines(cluster, recorded=recorded)
     if how == "operator down":
         cluster.kill_operator()
-        cluster.annotate(cluster.slot("old"), {names.ANNOTATION_SHARED_DEVICES: None})
+        cluster.annotate(cluster.slot("old"), {SharedDevices.annotation: None})
     if how == "remove finalizer":
         cluster.client.patch(Node, "new", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(Node, "new", NAMESPACE)
@@ -136,7 +136,7 @@ def test_wrong_slot_does_not_power_off_the_machine_of_a_deleted_slot(cluster, re
     cluster.run(120)
 
     assert (cluster.power("old"), cluster.power("new")) == ("up", "up")
-    assert f"{names.ANNOTATION_SHARED_DEVICES}-" in cluster.condition(cluster.slot("old"), "NeedsHuman").message
+    assert f"{SharedDevices.annotation}-" in cluster.condition(cluster.slot("old"), "NeedsHuman").message
     point_at(cluster, "old", "old")
     cluster.until("off", lambda: cluster.power("old") == "off", within=120)
     assert cluster.power("new") == "up"
@@ -148,6 +148,6 @@ def test_correct_slot_powers_off_after_the_user_confirms_its_device(cluster):
     cluster.delete_claim(claims["new"])
     cluster.until("the slot is gone", lambda: "old" not in slot_names(cluster), within=30)
 
-    cluster.annotate(cluster.slot("new"), {names.ANNOTATION_SHARED_DEVICES: None})
+    cluster.annotate(cluster.slot("new"), {SharedDevices.annotation: None})
 
     cluster.until("off", lambda: cluster.power("new") == "off", within=120)

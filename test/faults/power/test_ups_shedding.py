@@ -16,6 +16,8 @@ from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import claim as claim_commands
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.reading import Reading
 from homelab_autoscaler.ups.state import resume_annotation
 
@@ -67,7 +69,7 @@ def protect_pod(cluster):
 
 
 def has_record(cluster):
-    return names.ANNOTATION_SHED_CLAIM in cluster.slot().metadata.annotations
+    return ShedClaim.annotation in cluster.slot().metadata.annotations
 
 
 def unclaim(cluster):
@@ -259,7 +261,7 @@ def test_shedding_leaves_machine_and_claim_alone(cluster, cause):
 @pytest.mark.requirement("UPS-7")
 def test_freeze_blocks_shedding_with_warning_until_it_ends(cluster):
     claim = boot(cluster)
-    cluster.annotate(group(cluster), {names.ANNOTATION_FREEZE: format_time(cluster.time.now() + timedelta(seconds=70))})
+    cluster.annotate(group(cluster), {Freeze.annotation: format_time(cluster.time.now() + timedelta(seconds=70))})
     report(cluster, LOW_BATTERY, 60)
     assert cluster.refetch(claim).wants_machine
     assert cluster.condition(group(cluster), "UpsBlocked").reason == "Frozen"
@@ -335,7 +337,9 @@ def test_shed_claim_is_not_restored(cluster, cause):
     elif cause == "closed window":
         cluster.apply_schedule(schedule={"windows": [{"from": "18:00", "to": "20:00"}]})
     elif cause == "forged source":
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHED_CLAIM: '{"uid": "a", "call": "Schedule"}'})
+        cluster.annotate(
+            cluster.slot(), {ShedClaim.annotation: '{"claimUid": "a", "call": "Schedule", "expiresAt": null}'}
+        )
     report(cluster, MAINS, 160)
     assert cluster.commands() == ["on", "off"]
     assert not has_record(cluster)
@@ -361,10 +365,10 @@ def test_machine_gets_no_needless_power_cycle_after_total_outage(cluster, lost_p
     elif lost_power == "during drain":
         report(cluster, LOW_BATTERY, 10)
     else:
-        cluster.annotate(group(cluster), {names.ANNOTATION_FREEZE: "forever"})
+        cluster.annotate(group(cluster), {Freeze.annotation: "forever"})
         report(cluster, LOW_BATTERY, 10)
     cluster.kill_operator()
-    cluster.annotate(group(cluster), {names.ANNOTATION_FREEZE: None})
+    cluster.annotate(group(cluster), {Freeze.annotation: None})
     cut_power(cluster)
     report(cluster, None, 1000)
     if bios == "boots":

@@ -14,6 +14,7 @@ from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 pytestmark = pytest.mark.faults
 
@@ -85,7 +86,7 @@ def reboot_and_close_window(cluster, claim):
 
 
 def corrupt_record_and_close_window(cluster, claim):
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_POWERED_ON: '{"state": ["OnByOperator"]}'})
+    cluster.annotate(cluster.slot(), {PowerOnRecord.annotation: '{"state": ["OnByOperator"]}'})
     close_window(cluster, claim)
 
 

@@ -8,6 +8,7 @@ from virtual.request_hooks import RequestHook
 from homelab_api import names
 from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirement("OPS-1"), pytest.mark.exhaustive]
 
@@ -32,7 +33,7 @@ def backup_at_unsuspend(cluster, trigger):
 
 
 def freeze(cluster, until):
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
 
 
 def test_operator_recovers_machines_that_changed_power_state_since_backup(cluster):

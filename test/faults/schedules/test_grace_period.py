@@ -12,6 +12,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
@@ -77,7 +78,7 @@ def test_cordon_of_a_user_outlasts_the_grace_period(cluster):
 @pytest.mark.requirement("DRAIN-12")
 def test_frozen_node_is_cordoned_only_after_the_freeze(cluster):
     until = cluster.time.now() + timedelta(seconds=90)
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: format_time(until)})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: format_time(until)})
     close_window(cluster)
     assert not cluster.node().spec.unschedulable
     cluster.run((until - cluster.time.now()).total_seconds() + 2)

@@ -24,7 +24,7 @@ def annotate(cluster, **annotations):
 
 
 def pending_shutdown_annotation(cluster):
-    return cluster.slot().metadata.annotations.get(names.ANNOTATION_PENDING_SHUTDOWN)
+    return cluster.slot().metadata.annotations.get(PendingShutdown.annotation)
 
 
 def force_delete_claim(cluster, claim):
@@ -92,13 +92,13 @@ def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("text", ["", '{"paidAt": "2026-03-04T09:00:00Z"}'])
+@pytest.mark.parametrize("text", ["", '{"completedAt": "2026-03-04T09:00:00Z"}'])
 @pytest.mark.matrix
 def test_unreadable_pending_shutdown_triggers_shutdown(cluster, text):
     cluster.add_machine()
     cluster.set_power_script("off", "m", seconds=30.0)
     cluster.run(1)
-    annotate(cluster, **{names.ANNOTATION_PENDING_SHUTDOWN: text})
+    annotate(cluster, **{PendingShutdown.annotation: text})
     cluster.run(1)
     assert cluster.condition(cluster.slot(), "ShutdownPending").reason == "AnnotationUnreadable"
     assert not cluster.increase_size()
@@ -112,7 +112,7 @@ def test_unreadable_pending_shutdown_triggers_shutdown(cluster, text):
 def test_unreadable_pending_shutdown_does_not_affect_claimed_machine(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
-    annotate(cluster, **{names.ANNOTATION_PENDING_SHUTDOWN: "nonsense"})
+    annotate(cluster, **{PendingShutdown.annotation: "nonsense"})
     cluster.run(1800)
     assert cluster.commands() == ["on"]
     assert cluster.phase(claim) == "ready"
@@ -200,15 +200,14 @@ def test_unused_and_idle_slots_and_groups_have_no_finalizers(cluster):
 
 
 @pytest.mark.exhaustive
-def test_objects_from_earlier_version_keep_working_and_lose_unneeded_finalizers(cluster):
-    """An earlier version added finalizers on the first reconcile and recorded no pending shutdown."""
+def test_unneeded_finalizers_are_removed_and_lost_pending_shutdown_is_carried_out(cluster):
     cluster.add_machine()
     cluster.add_machine("n")
     claim = cluster.claim_and_wait_until_ready()
     cluster.kill_operator()
     for kind, name, finalizer in ((Node, "n", names.FINALIZER_SLOT), (Group, "pool", names.FINALIZER_GROUP)):
         cluster.client.patch(kind, name, "lab", MergePatch({"metadata": {"finalizers": [finalizer]}}))
-    annotate(cluster, **{names.ANNOTATION_PENDING_SHUTDOWN: None})
+    annotate(cluster, **{PendingShutdown.annotation: None})
     cluster.start()
     cluster.run(60)
     assert not cluster.slot("n").metadata.finalizers

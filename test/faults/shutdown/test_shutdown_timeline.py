@@ -17,6 +17,9 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Job, PersistentVolumeClaim, Pod, VolumeAttachment
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
@@ -69,7 +72,7 @@ def condition_details(cluster, condition_type, claim=None):
 
 
 def shutdown_record(cluster):
-    return json.loads(cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD])
+    return json.loads(cluster.slot().metadata.annotations[ShutdownRecord.annotation])
 
 
 def attempts(cluster, claim):
@@ -78,7 +81,7 @@ def attempts(cluster, claim):
 
 def shutdown_succeeded_at(cluster):
     """Return the end time of the successful shutdown Job as recorded on the slot, or None."""
-    return json.loads(cluster.slot().metadata.annotations.get(names.ANNOTATION_PENDING_SHUTDOWN, "{}")).get("paidAt")
+    return json.loads(cluster.slot().metadata.annotations.get(PendingShutdown.annotation, "{}")).get("completedAt")
 
 
 def lock(cluster):
@@ -257,11 +260,13 @@ class TestDrain:
         trigger_shutdown(cluster, claim)
         run_to(cluster, 5)
         freeze = {"since": "2026-03-04T09:01:05Z", "until": "2026-03-04T09:01:20Z"}
-        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: json.dumps(freeze)})
+        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: json.dumps(freeze)})
         run_to(cluster, 6)
-        assert shutdown_record(cluster)["drainSince"] > freeze["until"], "the pause is stored, so it survives a crash"
+        assert shutdown_record(cluster)["drainStartedAt"] > freeze["until"], (
+            "the pause is stored, so it survives a crash"
+        )
         run_to(cluster, 21)
-        assert shutdown_record(cluster)["drainSince"] == freeze["until"]
+        assert shutdown_record(cluster)["drainStartedAt"] == freeze["until"]
         run_to(cluster, 31)
         assert event_times(cluster, "ShutdownStarted") == [30]
 
@@ -274,8 +279,8 @@ class TestDrain:
         run_to(cluster, 2)
         cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"drainTimeout": "5s"}}))
         run_to(cluster, 3)
-        assert shutdown_record(cluster)["drainSince"] == "2026-03-04T09:01:00Z"
-        assert shutdown_record(cluster)["drainLimit"] == "5s"
+        assert shutdown_record(cluster)["drainStartedAt"] == "2026-03-04T09:01:00Z"
+        assert shutdown_record(cluster)["drainTimeout"] == "5s"
         run_to(cluster, 6)
         assert event_times(cluster, "ShutdownStarted") == [5]
 
@@ -292,7 +297,7 @@ class TestDrain:
         cluster.run(1)
         assert len(events(cluster, "ShutdownStarted")) == 1
         assert cluster.node().spec.unschedulable is False
-        assert shutdown_record(cluster).get("drainSince") is None
+        assert shutdown_record(cluster).get("drainStartedAt") is None
 
     @pytest.mark.exhaustive
     def test_new_claim_aborts_the_drain(self, cluster):
@@ -304,7 +309,7 @@ class TestDrain:
         cluster.create_manual_claim("again")
         run_to(cluster, 4)
         assert events(cluster, "ShutdownAborted") == [(2, "machine m was claimed again")]
-        assert "open" not in shutdown_record(cluster)
+        assert "inProgress" not in shutdown_record(cluster)
         assert not cluster.node().spec.unschedulable
 
     @pytest.mark.slow
@@ -447,7 +452,7 @@ class TestJob:
         cluster.set_power_script("off", "m", commands_sent=0, code=1)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 3)
-        drain_started = shutdown_record(cluster)["drainSince"]
+        drain_started = shutdown_record(cluster)["drainStartedAt"]
         cluster.until("attempt limit reached", lambda: condition_details(cluster, "NeedsHuman"), within=300)
         assert attempts(cluster, claim) == 2
         assert shutdown_jobs(cluster) == ["m-shutdown-1", "m-shutdown-2"]
@@ -465,7 +470,7 @@ class TestJob:
         _, second, third = event_times(cluster, "ShutdownStarted")
         assert third - second == 30
         assert attempts(cluster, claim) == 1
-        assert shutdown_record(cluster)["drainSince"] == drain_started, "a retry does not restart the drain timeout"
+        assert shutdown_record(cluster)["drainStartedAt"] == drain_started, "a retry does not restart the drain timeout"
 
     @pytest.mark.slow
     def test_too_many_shutdowns_pause_the_next_one(self, cluster):
@@ -504,14 +509,14 @@ class TestJob:
         hook = RequestHook(cluster, is_job_creation, kills_operator=True)
         trigger_shutdown(cluster, claim)
         cluster.until("the Job is created", lambda: hook.triggered, within=30)
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_RECORD: "{}"})
+        cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: "{}"})
         cluster.restart()
         cluster.run(2)
         found = shutdown_record(cluster)
         assert found["jobName"] == "m-shutdown-1"
-        assert found["open"] is True
-        assert found.get("asker") == claim.uid
-        assert len(found["releases"]) == 1
+        assert found["inProgress"] is True
+        assert found.get("claimUid") == claim.uid
+        assert len(found["recentStartTimes"]) == 1
         assert attempts(cluster, claim) == 1
 
     @pytest.mark.slow
@@ -535,7 +540,7 @@ class TestJob:
         (event,) = [item for item in cluster.reported if item.reason == "JobDeleted"]
         assert event.name == claim.name
         assert event.message.endswith("If the machine is still on after 2m0s, the shutdown is retried")
-        assert shutdown_record(cluster)["lost"] == "JobDeleted"
+        assert shutdown_record(cluster)["jobLostReason"] == "JobDeleted"
         assert lock(cluster) is None
         assert shutdown_jobs(cluster) == []
 
@@ -560,8 +565,8 @@ class TestJob:
         run_to(cluster, 15)
         ((_, message),) = events(cluster, "ShutdownJobTimeout")
         assert "ImagePullBackOff" in message
-        assert "ImagePullBackOff" in shutdown_record(cluster)["said"]
-        assert shutdown_record(cluster)["idle"], "no container ran"
+        assert "ImagePullBackOff" in shutdown_record(cluster)["lastError"]
+        assert shutdown_record(cluster)["sentNoCommand"], "no container ran"
 
     @pytest.mark.slow
     def test_job_that_timed_out_while_the_manager_was_down_is_deleted_after_the_restart(self, cluster):
@@ -606,7 +611,7 @@ class TestJob:
         assert "exceeded quota: q" in message
         assert [second - 3] == event_times(cluster, "ShutdownStarted")
         assert attempts(cluster, claim) == 0
-        assert shutdown_record(cluster) == {"releases": []}
+        assert shutdown_record(cluster) == {}
         assert lock(cluster) is None
         assert not cluster.node().spec.unschedulable
 
@@ -635,5 +640,5 @@ class TestJob:
         cluster.start()
         run_to(cluster, 10)
         assert lock(cluster) == "scale-up"
-        assert shutdown_record(cluster)["open"] is True
+        assert shutdown_record(cluster)["inProgress"] is True
         assert shutdown_succeeded_at(cluster) is None

@@ -12,6 +12,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = pytest.mark.faults
 
@@ -147,7 +148,7 @@ def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert cluster.clock.now() - exhausted_at >= timedelta(seconds=cluster.settings.shutdown_pause - 200)
     assert len(created_job_names(cluster, "shutdown")) == 4
-    assert '"attempts"' not in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD]
+    assert '"attempts"' not in cluster.slot().metadata.annotations[ShutdownRecord.annotation]
     assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
 
 

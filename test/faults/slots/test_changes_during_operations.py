@@ -11,6 +11,7 @@ from virtual.third_parties import add_foreign_lock
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = pytest.mark.faults
 
@@ -246,7 +247,7 @@ def test_metadata_and_lock_from_newer_version_are_respected(cluster):
         "finalizers": [*cluster.slot().metadata.finalizers, "infra.homecluster.dev/of-a-newer-version"],
         "annotations": {
             "infra.homecluster.dev/of-a-newer-version": '{"v":2}',
-            names.ANNOTATION_SHUTDOWN_RECORD: '{"v":2,"attempts":"many","more":{}}',
+            ShutdownRecord.annotation: '{"v":2,"attempts":"many","more":{}}',
             names.ANNOTATION_LOCK: "firmware-update",
             names.ANNOTATION_LOCK_OWNER: "manager-of-a-newer-version/12",
             names.ANNOTATION_LOCK_TIMESTAMP: cluster.clock.now().isoformat(),

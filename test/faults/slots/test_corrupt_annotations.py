@@ -11,6 +11,15 @@ from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.machine_identity import MachineIdentity
+from homelab_autoscaler.slot.paused_timers import PausedTimers
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.probe_record import ProbeRecord
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
+from homelab_autoscaler.slot.record import operator_only_annotations, record_types
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 HOSTILE_VALUES = {
     "digits": "9" * 60_000,
@@ -55,11 +64,11 @@ def test_running_shutdown_is_not_repeated_when_shutdown_record_is_corrupt(cluste
     cluster.set_power_script("off", "m", seconds=60)
     cluster.delete_claim(claim)
     cluster.until("runs", lambda: "m-shutdown-1" in created_job_names(cluster), within=120)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_RECORD: text})
+    cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: text})
     cluster.restart()
     cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
-    assert len(unreadable_events(cluster, names.ANNOTATION_SHUTDOWN_RECORD)) == 1
+    assert len(unreadable_events(cluster, ShutdownRecord.annotation)) == 1
 
 
 @pytest.mark.exhaustive
@@ -72,11 +81,11 @@ def test_recent_shutdown_is_not_repeated_when_job_and_record_are_deleted(cluster
     cluster.run(2)
     for job in cluster.jobs():
         cluster.client.delete(Job, job.name, "lab", propagation="Background")
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_RECORD: None})
+    cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: None})
     cluster.start()
     cluster.run(110)
     assert cluster.commands() == ["on", "off"]
-    assert len(unreadable_events(cluster, names.ANNOTATION_SHUTDOWN_RECORD)) == 1
+    assert len(unreadable_events(cluster, ShutdownRecord.annotation)) == 1
     cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=1200)
 
 
@@ -92,7 +101,7 @@ def test_corrupt_shutdown_record_does_not_bypass_shutdown_limit(cluster):
     cluster.start()
     for _ in range(20):
         cluster.run(60)
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_RECORD: "nonsense"})
+        cluster.annotate(cluster.slot(), {ShutdownRecord.annotation: "nonsense"})
     assert len([name for name in created_job_names(cluster) if "shutdown" in name]) <= 6, (
         "at most six shutdowns per hour"
     )
@@ -149,9 +158,11 @@ def test_abandon_annotation_without_uid_is_ignored_and_reports_expected_value(cl
 
 def hostile_annotations(text):
     """Return every annotation of the operator that a user may set on any object, with a shared size of 200 KB."""
-    excluded = {*names.OPERATOR_ONLY_ANNOTATIONS, names.ANNOTATION_FAKE_NODE_REASON}  # The last key is never stored.
+    excluded = {*operator_only_annotations(), names.ANNOTATION_FAKE_NODE_REASON}  # The last key is never stored.
     keys = {key for name, key in vars(names).items() if name.startswith("ANNOTATION_")}
-    return {key: text[: 200_000 // len(keys)] for key in keys - excluded}
+    return {
+        key: text[: 200_000 // (len(keys) + len(record_types()))] for key in (keys | record_types().keys()) - excluded
+    }
 
 
 @pytest.mark.exhaustive
@@ -159,16 +170,16 @@ def hostile_annotations(text):
 @pytest.mark.parametrize(
     ("kind", "key", "value"),
     [
-        ("slot", names.ANNOTATION_PENDING_SHUTDOWN, "unclosed lists"),
-        ("slot", names.ANNOTATION_SHUTDOWN_RECORD, "nested lists"),
-        ("slot", names.ANNOTATION_LAST_RECLAIM, "digits"),
-        ("slot", names.ANNOTATION_MACHINE_IDENTITY, "nested lists"),
+        ("slot", PendingShutdown.annotation, "unclosed lists"),
+        ("slot", ShutdownRecord.annotation, "nested lists"),
+        ("slot", LastReclaim.annotation, "digits"),
+        ("slot", MachineIdentity.annotation, "nested lists"),
         ("slot", names.ANNOTATION_LAST_ADDRESS, "digits"),
-        ("slot", names.ANNOTATION_PROBE_RESULT, "NaN"),
-        ("slot", names.ANNOTATION_POWER_CYCLE_TEST, "exponent"),
-        ("slot", names.ANNOTATION_POWERED_ON, "unclosed lists"),
+        ("slot", ProbeRecord.annotation, "NaN"),
+        ("slot", PowerTest.annotation, "exponent"),
+        ("slot", PowerOnRecord.annotation, "unclosed lists"),
         ("slot", names.ANNOTATION_ABANDON, "digits"),
-        ("claim", names.ANNOTATION_PAUSED_TIMERS, "NaN"),
+        ("claim", PausedTimers.annotation, "NaN"),
         ("claim", names.ANNOTATION_END_REASON, "unclosed lists"),
         ("job", names.ANNOTATION_UNSUSPENDED_AT, "digits"),
     ],
@@ -224,4 +235,4 @@ def test_long_probe_request_is_answered_once(cluster):
     settled = len(cluster.writes())
     cluster.run(60)
     assert not [write for write in cluster.writes()[settled:] if write.name == "m"]
-    assert names.ANNOTATION_PROBE_RESULT in cluster.slot().metadata.annotations
+    assert ProbeRecord.annotation in cluster.slot().metadata.annotations

@@ -42,7 +42,7 @@ def patch_node(cluster, patch):
 def freeze(cluster, seconds):
     now = cluster.time.now().replace(microsecond=0)
     value = Freeze(now + timedelta(seconds=seconds), now, "").serialize()
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: value})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: value})
     cluster.run(1)
 
 

@@ -22,6 +22,7 @@ from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 FORBIDDEN_PATHS = ("/nodes/node-", "/jobs", "/pods", "/eviction", "/configmaps")
@@ -182,7 +183,7 @@ def test_dry_run_rejects_autoscaler_requests_and_names_the_machines(cluster):
 def test_freeze_does_not_change_dry_run_message(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
-    metadata = {"annotations": {names.ANNOTATION_FREEZE: "nonsense"}}
+    metadata = {"annotations": {Freeze.annotation: "nonsense"}}
     cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": metadata}))
     cluster.run(60)
     assert dry_run_message(cluster, cluster.refetch(claim)).startswith("would power on machine m")
@@ -328,7 +329,7 @@ def frozen_pool_adopts(cluster):
     cluster.kill_operator()
     cluster.apply_group(adoptRunningMachines=True)
     end = format_time(cluster.time.now() + timedelta(seconds=90))
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: end})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: end})
     cluster.add_machine(on=True, slot=WORKSTATION, **FAST)
     return "(adoptRunningMachines) (delayed: pool pool is frozen", lambda: ready_calls(cluster) == [Call.ADOPT]
 

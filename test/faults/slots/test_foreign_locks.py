@@ -1,7 +1,7 @@
 """Slot locks that are not tied to this operator's leader election Lease.
 
-They come from another tool, another installation or an older version, or they are malformed. The last tests cover the
-other reasons for the Waiting condition.
+They come from another tool or installation, or they are malformed. The last tests cover the other reasons for the
+Waiting condition.
 """
 
 from datetime import timedelta
@@ -240,19 +240,19 @@ class TestShutdownBlockedByLock:
         assert cluster.commands() == ["on", "off"]
 
 
-class TestOldLockFormat:
-    def convert_to_old_format(self, cluster):
-        """Convert the lock to the old format, which has no Lease annotation."""
+class TestLockWithoutLease:
+    def remove_lease_annotation(self, cluster):
+        """Make the lock look as if it was taken without leader election."""
         annotate(cluster, {names.ANNOTATION_LOCK_LEASE: None})
 
     @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-41")
-    def test_upgrade_during_boot_sends_one_power_on(self, cluster):
+    def test_restart_during_boot_sends_one_power_on(self, cluster):
         cluster.add_machine(boot_seconds=120)
         claim = cluster.create_claim()
         cluster.until("booting", lambda: cluster.power() == "booting", within=60)
         cluster.kill_operator()
-        self.convert_to_old_format(cluster)
+        self.remove_lease_annotation(cluster)
         cluster.start()
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
         assert cluster.commands() == ["on"]
@@ -262,7 +262,7 @@ class TestOldLockFormat:
     @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-41")
     @pytest.mark.parametrize("seconds_after_lock", [0, 5])
-    def test_upgrade_during_shutdown_sends_one_power_off(self, cluster, seconds_after_lock):
+    def test_restart_during_shutdown_sends_one_power_off(self, cluster, seconds_after_lock):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
         cluster.set_power_script("off", "m", seconds=60)
@@ -270,7 +270,7 @@ class TestOldLockFormat:
         cluster.until("locked", lambda: lock_annotations(cluster), within=60, step=0.1)
         cluster.run(seconds_after_lock)
         cluster.kill_operator()
-        self.convert_to_old_format(cluster)
+        self.remove_lease_annotation(cluster)
         cluster.start()
         cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
         assert cluster.commands() == ["on", "off"]

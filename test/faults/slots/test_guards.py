@@ -33,6 +33,8 @@ from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.result import ExitCode, PowerResult
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.slot.device_conflicts import PowerDevices
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -106,7 +108,7 @@ def timestamp_in(cluster, seconds):
 
 
 def freeze_pool(cluster):
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: timestamp_in(cluster, 3600)})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: timestamp_in(cluster, 3600)})
 
 
 def patch_claim(cluster, body, **options):
@@ -150,7 +152,7 @@ def check_shared_device(cluster, operation):
     def copy_device_to_older_slot():
         patch = {"spec": redfish_slot_spec("m")}
         cluster.client.patch(Node, "other", NAMESPACE, MergePatch(patch))
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_POWER_DEVICES: None})
+        cluster.annotate(cluster.slot(), {PowerDevices.annotation: None})
 
     trigger = prepare_operation(cluster, operation, slot=redfish_slot_spec("m"))
     cluster.run(10)  # Otherwise the pause after the startup Job would block the shutdown too.

@@ -12,6 +12,7 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 
@@ -164,7 +165,7 @@ def test_machine_stays_on_for_both_its_claim_and_its_window(pool, window, off_at
 @pytest.mark.requirement("OWNER-11")
 def test_machine_powered_on_during_freeze_is_claimed_afterwards(pool):
     pool.add_machine(boot_seconds=3)
-    pool.annotate(pool.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T09:02:00Z"})
+    pool.annotate(pool.get(Group, "pool"), {Freeze.annotation: "2026-03-04T09:02:00Z"})
     power_on(pool)
     pool.advance_to("09:03")
     assert [claim.phase for claim in pool.claims()] == ["ready"]

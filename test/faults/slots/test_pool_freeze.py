@@ -24,7 +24,7 @@ pytestmark = pytest.mark.faults
 
 def set_freeze_annotation(cluster, value):
     """Set the pool's freeze annotation to a raw value. None removes it."""
-    metadata = {"annotations": {names.ANNOTATION_FREEZE: value}}
+    metadata = {"annotations": {Freeze.annotation: value}}
     cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": metadata}))
 
 
@@ -289,7 +289,7 @@ def test_unparsable_freeze_lasts_until_corrected(cluster, value):
     cluster.run(1800)
     assert cluster.phase(claim) == "pending"
     assert frozen_condition(cluster).reason == "FreezeUnreadable"
-    assert names.ANNOTATION_FREEZE in frozen_condition(cluster).message
+    assert Freeze.annotation in frozen_condition(cluster).message
     set_freeze_annotation(cluster, None)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
 
@@ -368,7 +368,7 @@ def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cl
     cluster.run(90)
     assert cluster.get(NodeReclaim, "m") is None
     assert cluster.claims() == []
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: None})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: None})
     cluster.run(10)
     assert [claim.spec.request.call for claim in cluster.claims()] == [Call.ADOPT]
     assert [(pod.name, pod.deleting) for pod in cluster.pods()] == [("app", False)]

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.requirement("CLAIM-240", "SCHEDULE-38")
 
@@ -80,7 +80,7 @@ def test_objects_with_broken_references_are_not_ready_although_nothing_is_reques
 def test_empty_group_is_ready_unless_its_freeze_is_unreadable(cluster):
     cluster.run(1)
     assert state(cluster.get(Group, "pool")) == "True NoSlots"
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "soon"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "soon"})
     cluster.run(1)
     assert state(cluster.get(Group, "pool")) == "False Frozen"
 
@@ -127,7 +127,7 @@ def test_ready_message_names_the_requester_or_the_wait(cluster):
     claim = cluster.claim_and_wait_until_ready()
     cluster.run(1)
     assert message() == "requested by Cluster Autoscaler"
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "true"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "true"})
     cluster.run(1)
     cluster.client.delete(NodeClaim, claim.name, claim.namespace)
     cluster.run(5)

@@ -12,6 +12,10 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_autoscaler.runtime import MergePatch, Result
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.remembered_node import RememberedNode
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from kube_sandbox.apiserver import Fault
 
 FORGED_STATUS = {
@@ -356,10 +360,10 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
     assert set(cluster.slot().metadata.annotations) == before | {
         names.ANNOTATION_SHUTDOWN_SEQUENCE,
-        names.ANNOTATION_SHUTDOWN_RECORD,
-        names.ANNOTATION_PENDING_SHUTDOWN,
-        names.ANNOTATION_POWERED_ON,
-        names.ANNOTATION_REMEMBERED_NODE,
+        ShutdownRecord.annotation,
+        PendingShutdown.annotation,
+        PowerOnRecord.annotation,
+        RememberedNode.annotation,
     }
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
@@ -379,12 +383,12 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
             changed |= {(write.group, write.resource)}
     assert changed == WRITABLE_FIELDS.keys()
     kept = cluster.slot().metadata.annotations
-    assert json.loads(kept[names.ANNOTATION_SHUTDOWN_RECORD]).keys() <= {"releases", "jobName", "asker", "endedAt"}
+    assert json.loads(kept[ShutdownRecord.annotation]).keys() <= {"recentStartTimes", "jobName", "claimUid", "endedAt"}
     assert set(kept) == before | {
         names.ANNOTATION_SHUTDOWN_SEQUENCE,
-        names.ANNOTATION_SHUTDOWN_RECORD,
-        names.ANNOTATION_POWERED_ON,
-        names.ANNOTATION_REMEMBERED_NODE,
+        ShutdownRecord.annotation,
+        PowerOnRecord.annotation,
+        RememberedNode.annotation,
     }, "only the history remains"
 
 

@@ -18,6 +18,8 @@ from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain
 from homelab_autoscaler.cli.commands.manifests import app
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.local_storage import LocalStorage
 
 pytestmark = pytest.mark.faults
 
@@ -179,7 +181,7 @@ def test_machine_that_is_off_stays_off_until_the_next_scale_up(cluster, state):
     cluster.claim_and_wait_until_ready()
     assert cluster.commands() == [*commands, "on"]
     cluster.run(5)
-    assert names.ANNOTATION_LOCAL_STORAGE not in cluster.slot().metadata.annotations
+    assert LocalStorage.annotation not in cluster.slot().metadata.annotations
 
 
 def test_pending_claim_with_old_deadline_gets_its_machine(cluster):
@@ -192,7 +194,7 @@ def test_pending_claim_with_old_deadline_gets_its_machine(cluster):
 def test_frozen_pool_is_taken_over_and_stays_on_after_the_freeze(cluster):
     draining(cluster)
     until = format_time(cluster.clock.now() + timedelta(minutes=8))
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
     take_over(cluster)
     assert [claim.phase for claim in cluster.claims()] == ["ready"]
 

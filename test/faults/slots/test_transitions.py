@@ -17,6 +17,7 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 pytestmark = pytest.mark.faults
 
@@ -173,7 +174,7 @@ def shutdown_job_ends_after_machine_is_off(cluster):
     cluster.start()
     cluster.run(2)
     assert not is_locked(cluster)
-    assert "endedAt" in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD]
+    assert "endedAt" in cluster.slot().metadata.annotations[ShutdownRecord.annotation]
 
 
 def expect_shutdown_warning(cluster, reason, within):

@@ -6,11 +6,12 @@ from datetime import timedelta
 import pytest
 from virtual.queries import job_commands
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 pytestmark = pytest.mark.faults
 
@@ -126,15 +127,18 @@ def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
 @pytest.mark.parametrize(
     "value",
     [
-        '{"until": "1999-01-01T00:00:00Z", "nodeWaitSince": "1999-01-01T00:00:00Z"}',
-        '{"until": "2900-01-01T00:00:00Z", "nodeWaitSince": "2900-01-01T00:00:00Z", "remaining": "1h"}',
+        '{"until": "1999-01-01T00:00:00Z", "nodeWait": {"since": "1999-01-01T00:00:00Z"}}',
+        (
+            '{"until": "2900-01-01T00:00:00Z", "nodeWait": {"since": "2900-01-01T00:00:00Z"}, '
+            '"remainingStartupTime": "1h"}'
+        ),
         "[",
         None,
     ],
 )
 def test_pause_is_recorded_again_after_annotation_is_damaged(cluster, value):
     claim = boot_into_upgrade(cluster)
-    cluster.annotate(claim, {names.ANNOTATION_PAUSED_TIMERS: value})
+    cluster.annotate(claim, {PausedTimers.annotation: value})
     cluster.run(300)
     assert timedelta(hours=23) < cluster.refetch(claim).spec.deadline_at - cluster.time.now() < timedelta(hours=50)
     finish_upgrade(cluster, claim)
@@ -145,7 +149,7 @@ def set_pause(cluster, pause, *, paused):
         cluster.assembly = replace(cluster.assembly, dry_run=paused)
         cluster.restart()
     else:
-        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "no end" if paused else None})
+        cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "no end" if paused else None})
 
 
 @pytest.mark.exhaustive
@@ -177,7 +181,7 @@ def test_freeze_keeps_overdue_startup_job_of_superseded_claim(cluster):
     cluster.run(10)
     cluster.create_manual_claim("newer")
     until = format_time(cluster.time.now() + timedelta(hours=1))
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
     cluster.run(5)
     skip_ahead(cluster, minutes=10)
     cluster.run(5)

@@ -12,6 +12,7 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
@@ -168,7 +169,7 @@ def set_pause(cluster, pause, *, paused):
         cluster.restart()
         return
     end = format_time(cluster.time.now() + timedelta(hours=2)) if pause == "freeze" else "no end"
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: end if paused else None})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: end if paused else None})
 
 
 @pytest.mark.exhaustive
@@ -325,7 +326,7 @@ def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
     start_machine_without_slot(cluster)
     claim = create_slot_and_claim(cluster)
     cluster.run(30)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_PENDING_SHUTDOWN: "nonsense"})
+    cluster.annotate(cluster.slot(), {PendingShutdown.annotation: "nonsense"})
     cluster.run(30)
     assert_waits(cluster, claim)
 

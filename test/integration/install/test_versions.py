@@ -21,6 +21,7 @@ from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, CustomRe
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch, StopSignal, SystemClock, load_config
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -134,4 +135,4 @@ def test_documented_restore_commands_freeze_the_pool_and_delete_only_lifecycle_j
 
     assert [job.name for job in client.list(Job, POOLS_NAMESPACE).items] == ["theirs"]
     assert client.get(Pod, "kept", POOLS_NAMESPACE).deleting
-    assert names.ANNOTATION_FREEZE in client.get(Group, group.name, POOLS_NAMESPACE).metadata.annotations
+    assert Freeze.annotation in client.get(Group, group.name, POOLS_NAMESPACE).metadata.annotations

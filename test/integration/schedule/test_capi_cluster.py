@@ -43,8 +43,10 @@ def test_no_machine_is_created_in_a_cluster_that_is_being_deleted(world):
     assert world.read().status.conditions[0].status == "False"
 
 
-def test_machine_is_created_when_the_operator_may_not_read_clusters(world):
-    world.deny("clusters", methods=("GET",))
+def test_machine_is_not_created_until_the_operator_may_read_clusters(world):
+    denial = world.deny("clusters", methods=("GET",))
     world.define()
     world.run(0)
-    assert world.capi_objects == ["machine", "bootstrap", "chassis"]
+    assert world.capi_objects == []
+    denial.clear()
+    world.until("the Machine is created", lambda: "machine" in world.capi_objects)

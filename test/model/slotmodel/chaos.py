@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from homelab_api import names
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from slotmodel import owner, schedules, world
 from slotmodel.fake_api import NODE, SLOT
 from slotmodel.object_store import ADDED_REQUEST_TIME, CORRUPT, STRIPPED, store, timestamp_ago
@@ -26,8 +27,8 @@ _LOCK_ANNOTATIONS = (
 )
 _SHUTDOWN_ANNOTATIONS = (
     names.ANNOTATION_SHUTDOWN_SEQUENCE,
-    names.ANNOTATION_SHUTDOWN_RECORD,
-    names.ANNOTATION_PENDING_SHUTDOWN,
+    ShutdownRecord.annotation,
+    PendingShutdown.annotation,
 )
 
 
@@ -109,7 +110,7 @@ def _slot_changes(state):
         yield "a user removes the slot's lock", state.put(_with_metadata(slot, annotations=kept))
     is_last_record = has_pending_shutdown(state) and not any(claim.model.committed for claim in state.all("NodeClaim"))
     for annotation in _SHUTDOWN_ANNOTATIONS:
-        if annotation in annotations and not (is_last_record and annotation == names.ANNOTATION_PENDING_SHUTDOWN):
+        if annotation in annotations and not (is_last_record and annotation == PendingShutdown.annotation):
             kept = {key: value for key, value in annotations.items() if key != annotation}
             yield f"a user removes {annotation}", state.put(_with_metadata(slot, annotations=kept))
             yield (

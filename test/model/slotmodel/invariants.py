@@ -14,6 +14,7 @@ from homelab_api.v2alpha1 import Call, ClaimPhase, Reason, ReclaimCondition, Rec
 from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_SLOT_UID
+from homelab_autoscaler.slot.manual_request import ManualRequest
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from slotmodel import opt_in, schedule_invariants, schedules
@@ -206,7 +207,7 @@ def _is_attempt_recorded(objects, job):
     if requester is not None:
         return requester.status.shutdown_job_name == job.name
     slot = next(entry.model for entry in objects if entry.kind == "Node")
-    written = slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)
+    written = slot.metadata.annotations.get(ShutdownRecord.annotation)
     if written is None or written == CORRUPT:
         return True  # The record is rebuilt from the existing Jobs, which include this one.
     record = ShutdownRecord.read(slot)
@@ -406,7 +407,7 @@ def check_final_state(cycle):
     if cycle[-1].slot_deleted:
         return owners.check_slot_deleted(cycle[-1])
     # Endless retries are allowed only with a pause after repeated failures.
-    is_renewed = names.ANNOTATION_MANUAL_REQUEST in cycle[-1].find("Node", SLOT).body["metadata"]["annotations"]
+    is_renewed = ManualRequest.annotation in cycle[-1].find("Node", SLOT).body["metadata"]["annotations"]
     if is_renewed and any(map(schedule_invariants.is_exhausted, cycle)):
         return ""  # The machine is not powered off between the renewals of a manual request.
     if len({state.power for state in cycle}) > 1:

@@ -20,7 +20,12 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, ReclaimCondition, SlotCondition
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT, ENV_SLOT_UID
-from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
+from homelab_autoscaler.slot.paused_timers import PausedTimers
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 TICK = 10
 """Seconds per step of model time."""
@@ -125,24 +130,24 @@ class Stored:
     @cached_property
     def pending_shutdown(self):
         """The slot's pending shutdown as JSON, or {} if it is missing or corrupt."""
-        raw = self.body["metadata"]["annotations"].get(names.ANNOTATION_PENDING_SHUTDOWN, CORRUPT)
+        raw = self.body["metadata"]["annotations"].get(PendingShutdown.annotation, CORRUPT)
         return {} if raw == CORRUPT else json.loads(raw)
 
     @cached_property
     def power_off_age(self):
         """Ticks since the slot's pending shutdown completed, or None."""
-        return _AGES[self.pending_shutdown["paidAt"]] if "paidAt" in self.pending_shutdown else None
+        return _AGES[self.pending_shutdown["completedAt"]] if "completedAt" in self.pending_shutdown else None
 
     @cached_property
     def with_normalized_shutdown_times(self):
         """The slot with the times of its pending shutdown normalized, for use when no Job exists."""
-        limits = {"since": OLDEST, "paidAt": min(self.power_off_age or 0, SHUTDOWN_OLD)}
+        limits = {"pendingSince": OLDEST, "completedAt": min(self.power_off_age or 0, SHUTDOWN_OLD)}
         normalized = {name: _TIMESTAMPS[age] for name, age in limits.items() if name in self.pending_shutdown}
         if self.pending_shutdown.items() >= normalized.items():
             return self
-        text = json.dumps({**self.pending_shutdown, **normalized}, separators=(",", ":"))
+        text = _record_text({**self.pending_shutdown, **normalized})
         metadata = self.body["metadata"]
-        annotations = {**metadata["annotations"], names.ANNOTATION_PENDING_SHUTDOWN: text}
+        annotations = {**metadata["annotations"], PendingShutdown.annotation: text}
         return store(self.kind, {**self.body, "metadata": {**metadata, "annotations": annotations}})
 
     @cached_property
@@ -298,6 +303,11 @@ def _conditions(status, timed=None, keep=None):
     return sorted(entries, key=lambda entry: entry["type"])
 
 
+def _record_text(record):
+    """Serialize a record as the operator does. It would otherwise write a record again that has not changed."""
+    return orjson.dumps(record, option=orjson.OPT_SORT_KEYS).decode()
+
+
 def _normalize_slot(body):
     status = body.get("status", {})
     kept = {"conditions": _conditions(status, keep=PROBLEM_CONDITIONS)}
@@ -310,38 +320,42 @@ def _normalize_slot(body):
         kept["lastClaim"] = _by_window(_capped(last, finishedAt=6, lastFailureAt=6), "scaledDownAt")
     metadata = body["metadata"]
     annotations = _capped(metadata.get("annotations", {}), **{names.ANNOTATION_LOCK_TIMESTAMP: 3})
-    record = annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)
+    record = annotations.get(ShutdownRecord.annotation)
     if record and record != CORRUPT:
         entry = json.loads(record)
-        entry["releases"] = [at for at in entry.get("releases", []) if _AGES[at] < FLAPPING_TICKS]
+        entry["recentStartTimes"] = [at for at in entry.get("recentStartTimes", []) if _AGES[at] < FLAPPING_TICKS]
         entry = _capped(
-            entry, lastAttemptAt=_attempt_age_limit(entry.get("attempts", 0)), endedAt=3, drainSince=0, forcedAt=0
+            entry,
+            lastAttemptAt=_attempt_age_limit(entry.get("attempts", 0)),
+            endedAt=3,
+            drainStartedAt=0,
+            drainForcedAt=0,
         )
-        text = json.dumps(entry, separators=(",", ":"))
-        annotations = {**annotations, names.ANNOTATION_SHUTDOWN_RECORD: text}
-    if (power_on := annotations.get(names.ANNOTATION_POWERED_ON, CORRUPT)) != CORRUPT:
-        annotations = {**annotations, names.ANNOTATION_POWERED_ON: _normalize_power_on(json.loads(power_on))}
-    if (wake := annotations.get(names.ANNOTATION_MAINTENANCE, CORRUPT)) != CORRUPT:
-        annotations = {**annotations, names.ANNOTATION_MAINTENANCE: _normalize_maintenance(json.loads(wake))}
-    if names.ANNOTATION_LAST_RECLAIM in annotations:
-        text = _TIMESTAMP_PATTERN.sub(_TIMESTAMPS[OLDEST], annotations[names.ANNOTATION_LAST_RECLAIM])
-        annotations = {**annotations, names.ANNOTATION_LAST_RECLAIM: text}
+        text = _record_text(entry)
+        annotations = {**annotations, ShutdownRecord.annotation: text}
+    if (power_on := annotations.get(PowerOnRecord.annotation, CORRUPT)) != CORRUPT:
+        annotations = {**annotations, PowerOnRecord.annotation: _normalize_power_on(json.loads(power_on))}
+    if (wake := annotations.get(MaintenanceRecord.annotation, CORRUPT)) != CORRUPT:
+        annotations = {**annotations, MaintenanceRecord.annotation: _normalize_maintenance(json.loads(wake))}
+    if LastReclaim.annotation in annotations:
+        text = _TIMESTAMP_PATTERN.sub(_TIMESTAMPS[OLDEST], annotations[LastReclaim.annotation])
+        annotations = {**annotations, LastReclaim.annotation: text}
     metadata = _capped({**metadata, "annotations": annotations}, deletionTimestamp=0)
     return {"metadata": metadata, "spec": body["spec"], "status": kept}
 
 
 def _normalize_power_on(record):
     """Serialize a power-on record without what only `manualPowerOn.keepFor` reads, which the model does not set."""
-    record.pop("quickReturns", None)
+    record.pop("immediateRestarts", None)
     if "since" in record and record["state"] not in (PowerOnState.BY_OWNER, PowerOnState.BY_USER):
         record["since"] = _TIMESTAMPS[OLDEST]
-    return json.dumps(_capped(record, since=7), separators=(",", ":"))
+    return _record_text(_capped(record, since=7))
 
 
 def _normalize_maintenance(record):
     """Serialize a maintenance record. A machine that was on never becomes due again, so that a run can end."""
     is_overdue = _AGES[record["offSince"]] >= OLDEST
-    return json.dumps(_capped(record, offSince=OLDEST if is_overdue else 0, missedAt=0), separators=(",", ":"))
+    return _record_text(_capped(record, offSince=OLDEST if is_overdue else 0, wakeMissedAt=0))
 
 
 def _normalize_group(body):
@@ -366,10 +380,12 @@ def _normalize_claim(body):
         spec["deadlineAt"] = _TIMESTAMPS[OLDEST]
     metadata = _by_window(body["metadata"], "deletionTimestamp")
     annotations = {k: v for k, v in metadata.get("annotations", {}).items() if k != names.ANNOTATION_REQUEST_ID}
-    if pause := annotations.get(names.ANNOTATION_PAUSED_TIMERS):
+    if pause := annotations.get(PausedTimers.annotation):
         # The heartbeat timeout of a ready claim restarts at the end of a pause, and is longer than the other timeouts.
-        limits = {"until": OLDEST if status.get("phase") == "ready" else 6, "nodeWaitSince": CORDON_PAUSE_TICKS}
-        annotations[names.ANNOTATION_PAUSED_TIMERS] = json.dumps(_capped(json.loads(pause), **limits))
+        timers = _capped(json.loads(pause), until=OLDEST if status.get("phase") == "ready" else 6)
+        if "nodeWait" in timers:
+            timers["nodeWait"] = _capped(timers["nodeWait"], since=CORDON_PAUSE_TICKS)
+        annotations[PausedTimers.annotation] = _record_text(timers)
     return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
 
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason, UpsState
 from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, can_hand_over_to_user
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from slotmodel import owner
 from slotmodel.fake_api import NODE, SLOT, UPS_READING, WORKLOAD
 from slotmodel.object_store import OLDEST, time_ago
@@ -70,8 +71,8 @@ def intents(state):
     if group.model.spec.ups is not None:
         for reading in _READINGS[group.model.metadata.annotations[UPS_READING]]:
             yield f"the UPS reports: {reading}", state.put(with_annotation(group, UPS_READING, reading))
-    if names.ANNOTATION_SHED_CLAIM in slot.model.metadata.annotations and not _requesting(state):
-        after = state.put(with_annotation(slot, names.ANNOTATION_SHED_CLAIM, None))
+    if ShedClaim.annotation in slot.model.metadata.annotations and not _requesting(state):
+        after = state.put(with_annotation(slot, ShedClaim.annotation, None))
         yield "a user discards the shed claim", after._replace(created_names=state.created_names | {_DISCARDED})
     if group.model.spec.wake_on_demand is not None:
         yield from _pod_intents(state)
@@ -161,5 +162,5 @@ def check_final_state(state):
         return "a manual claim that was shed is never restored"
     record = MaintenanceRecord.read(slot)
     was_tried = last is not None and last.reason is not Reason.UPS_SHED
-    is_overdue = record is not None and record.off_since <= time_ago(OLDEST) and record.missed_at is None
+    is_overdue = record is not None and record.off_since <= time_ago(OLDEST) and record.wake_missed_at is None
     return "an overdue machine gets no maintenance wake" if is_overdue and not was_tried else ""

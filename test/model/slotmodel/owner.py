@@ -11,7 +11,7 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import ReclaimSource
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
-from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from slotmodel import schedules
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT
 from slotmodel.object_store import REQUEST_TIMES, RETURN_PAUSES, age_of, memoized, store, timestamp_ago
@@ -33,7 +33,7 @@ def pending_request(objects):
     if annotations.get(names.ANNOTATION_RECLAIM_REQUESTED) != "true" or not owned:
         return ""
     requested_at = annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, UNDATED)
-    last = last_handled_request(slot.model)
+    last = LastReclaim.read(slot.model)
     is_handled = last is not None and (last.node_uid, last.requested_at) == (node.uid, requested_at)
     return "" if is_handled else requested_at
 
@@ -54,7 +54,7 @@ def has_reclaim_taint(objects):
 def is_returning(state):
     """Return whether the machine is being returned, which allows new claims."""
     reclaim = state.find("NodeReclaim", SLOT)
-    last = last_handled_request(state.find("Node", SLOT).model)
+    last = LastReclaim.read(state.find("Node", SLOT).model)
     is_handled = reclaim is not None and last is not None and last.reclaim_uid == reclaim.uid
     return is_handled and reclaim.model.deleting and not pending_request(state.objects)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from homelab_autoscaler.slot.reclaim_request import last_handled_request
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from slotmodel import invariants
 from slotmodel.fake_api import SLOT
 from slotmodel.object_store import by_kind
@@ -25,7 +25,7 @@ class _TreeNode(NamedTuple):
 def _taken_uids(state):
     """Return the UIDs that may still be referenced and must not be reused."""
     taken = {pod.body["job"] for pod in state.all("Pod")}
-    handled = None if state.slot_deleted else last_handled_request(state.find("Node", SLOT).model)
+    handled = None if state.slot_deleted else LastReclaim.read(state.find("Node", SLOT).model)
     if handled is not None:
         taken.add(handled.reclaim_uid)
     if state.paused is not None:

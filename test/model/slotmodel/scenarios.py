@@ -7,7 +7,8 @@ import json
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from slotmodel import objects, owner, workload
 from slotmodel.fake_api import NAMESPACE, SLOT, UPS_READING
@@ -16,7 +17,7 @@ from slotmodel.schedule_clock import WindowState
 from slotmodel.schedules import KIND, schedule, toggle_window
 from slotmodel.state import State
 
-_POWERED_ON_BY_OPERATOR = {names.ANNOTATION_POWERED_ON: json.dumps({"state": "OnByOperator", "since": timestamp_ago()})}
+_POWERED_ON_BY_OPERATOR = {PowerOnRecord.annotation: json.dumps({"state": "OnByOperator", "since": timestamp_ago()})}
 
 
 def start(name, intents, faults, manual_changes=0):
@@ -84,7 +85,7 @@ def _unwanted():
 def _running_and_cordoned():
     """A claim that finds its machine running, with a node that a user has cordoned."""
     node = objects.with_cordon(objects.node(), cordoned=True)
-    slot = objects.with_annotation(_unwanted().find("Node", SLOT), names.ANNOTATION_POWERED_ON, '{"state":"OnByUser"}')
+    slot = objects.with_annotation(_unwanted().find("Node", SLOT), PowerOnRecord.annotation, '{"state":"OnByUser"}')
     return _unwanted().put(slot, node, objects.claim("a").older)._replace(powered_on_by_user=True)
 
 
@@ -241,7 +242,7 @@ def _just_returned():
         "returns": 1,
     }
     return state.put(
-        objects.with_annotation(slot, names.ANNOTATION_LAST_RECLAIM, handled),
+        objects.with_annotation(slot, LastReclaim.annotation, handled),
         objects.with_annotation(
             store(KIND, {**machine.body, "status": {**machine.body["status"], "reclaim": reclaim_status}}),
             ANNOTATION_RECLAIM_DISABLED,
@@ -280,7 +281,7 @@ def _woken():
 def _overdue():
     """A machine that is due for a maintenance wake, which lasts one tick. Claims count as ready since `OLDEST`."""
     spec = {"afterOff": f"{OLDEST * TICK}s", "duration": f"{(OLDEST + 1) * TICK}s"}
-    slot = objects.slot(**{names.ANNOTATION_MAINTENANCE: MaintenanceRecord(time_ago(OLDEST)).serialize()})
+    slot = objects.slot(**{MaintenanceRecord.annotation: MaintenanceRecord(time_ago(OLDEST)).serialize()})
     return _with_group_spec(_powered_off().put(slot), maintenance=spec)
 
 

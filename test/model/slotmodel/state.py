@@ -7,6 +7,7 @@ import re
 from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api import names
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 from slotmodel.object_store import (
     ADDED_REQUEST_TIME,
     CORRUPT,
@@ -151,17 +152,17 @@ def _follow_maintenance_claim(objects, changed):
     """Return the change of the slot's maintenance record, which identifies its claim by the creation time."""
     slot = next(entry for entry in objects if entry.kind == "Node")
     annotations = slot.body["metadata"]["annotations"]
-    record = json.loads(annotations.get(names.ANNOTATION_MAINTENANCE, "{}"))
-    if "wakeAt" not in record:
+    record = json.loads(annotations.get(MaintenanceRecord.annotation, "{}"))
+    if "lastWakeAt" not in record:
         return {}
     # If that claim is gone, an earlier wake must not appear to be newer than the record.
-    claims = (entry for entry in objects if entry.kind == "NodeClaim" and entry.age >= age_of(record["wakeAt"]))
+    claims = (entry for entry in objects if entry.kind == "NodeClaim" and entry.age >= age_of(record["lastWakeAt"]))
     wakes = (entry for entry in claims if entry.body["spec"]["request"]["call"] == "Maintenance")
     wake = min(wakes, key=lambda entry: entry.age, default=None)
-    record["wakeAt"] = timestamp_ago(changed.get(wake, wake).age if wake else OLDEST)
+    record["lastWakeAt"] = timestamp_ago(changed.get(wake, wake).age if wake else OLDEST)
     metadata = {
         **slot.body["metadata"],
-        "annotations": {**annotations, names.ANNOTATION_MAINTENANCE: json.dumps(record)},
+        "annotations": {**annotations, MaintenanceRecord.annotation: json.dumps(record)},
     }
     return {slot: store(slot.kind, {**slot.body, "metadata": metadata})}
 

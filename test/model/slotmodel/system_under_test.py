@@ -26,7 +26,7 @@ from homelab_autoscaler.lifecycle import pause, snapshot_readers
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.node.heartbeat import _LeaseHistory
-from homelab_autoscaler.lifecycle.node.identity import recorded_identity, reported_identity
+from homelab_autoscaler.lifecycle.node.identity import reported_identity
 from homelab_autoscaler.lifecycle.node.retention import NodeRetention
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.status.writer import SlotStatusWriter
@@ -36,6 +36,7 @@ from homelab_autoscaler.runtime import ApiError, Request
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot import annotation_values, job_identity
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.machine_identity import MachineIdentity
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from slotmodel import schedule_clock
@@ -168,7 +169,8 @@ def _memoize_pure_functions(patch):
     patch.setattr(KubeObject, "to_json", _memoize_by_identity(KubeObject.to_json))
     patch.setattr(PendingShutdown, "read", _memoize_by_identity(PendingShutdown.read))
     patch.setattr(job_identity, "identify_job", _memoize_by_identity(job_identity.identify_job))
-    for function in (read_lock, reported_identity, recorded_identity):
+    patch.setattr(MachineIdentity, "read", _memoize_by_identity(MachineIdentity.read))
+    for function in (read_lock, reported_identity):
         known = _memoize_by_identity(function)
         # Patch every module that imported the function by name.
         for module in list(sys.modules.values()):  # noqa: TID251

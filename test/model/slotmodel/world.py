@@ -7,6 +7,7 @@ yield the alternatives.
 from __future__ import annotations
 
 from homelab_api import names
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from slotmodel import invariants, opt_in, owner, schedules, workload
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT, WORKLOAD
 from slotmodel.object_store import TICK, age_of, store, timestamp_ago
@@ -334,7 +335,7 @@ def faults(state):
 
 def deletions(state):
     """Yield Job deletions, except for a Job that is the only record of a recent power-off."""
-    has_shutdown_record = names.ANNOTATION_SHUTDOWN_RECORD in state.find("Node", SLOT).body["metadata"]["annotations"]
+    has_shutdown_record = ShutdownRecord.annotation in state.find("Node", SLOT).body["metadata"]["annotations"]
     for job in state.all("Job"):
         if (
             has_shutdown_record

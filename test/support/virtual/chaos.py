@@ -20,6 +20,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
     import random
@@ -149,7 +150,7 @@ class ChaosMonkey:
 
     def delete_job(self, slot: str) -> str:
         job = self._pick_job(slot, lambda _: True)
-        if job is None or names.ANNOTATION_SHUTDOWN_RECORD not in self._annotations(slot):
+        if job is None or ShutdownRecord.annotation not in self._annotations(slot):
             return ""
         propagation = self._rng.choice(("Background", "Orphan"))
         self._cluster.client.delete(Job, job.name, _NAMESPACE, propagation=propagation)
@@ -205,12 +206,12 @@ class ChaosMonkey:
     def corrupt_annotation(self, slot: str) -> str:
         keys = [key for key in self._annotations(slot) if key.startswith(_OUR_PREFIXES)]
         if not self._can_lose_pending_shutdown(slot):
-            keys = [key for key in keys if key != names.ANNOTATION_PENDING_SHUTDOWN]
+            keys = [key for key in keys if key != PendingShutdown.annotation]
         if not keys:
             return ""
         key = self._rng.choice(keys)
         value = self._rng.choice((None, "nonsense"))
-        if key == names.ANNOTATION_SHUTDOWN_RECORD:
+        if key == ShutdownRecord.annotation:
             self.lost_shutdown_records.add(slot)
         self._annotate(slot, {key: value})
         return f"{key} is {'removed' if value is None else 'corrupted'}"

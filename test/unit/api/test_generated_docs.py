@@ -34,7 +34,7 @@ def api_page(generator):
     return generator.api_page()
 
 
-@pytest.mark.requirement("CHANGE-5", "CHANGE-9", "CHANGE-16")
+@pytest.mark.requirement("CHANGE-5", "CHANGE-9", "CHANGE-16", "CHANGE-17")
 def test_committed_docs_are_up_to_date(generator):
     assert generator.differing() == [], "run hack/generate_docs.py and commit what it writes"
 
@@ -97,10 +97,11 @@ def test_schedule_table_page_lists_every_rule_and_input(generator):
         assert f"\n- `{name}`: " in page
 
 
-def test_api_reference_lists_every_label_annotation_and_taint(api_page):
+def test_reference_lists_every_label_annotation_and_taint(generator, api_page):
+    pages = api_page + generator.annotations_page()
     for name, value in [*vars(names).items(), *vars(v1beta1).items()]:
         if name.isupper() and not name.startswith("_") and isinstance(value, str) and "/" in value:
-            assert f"| `{value}` |" in api_page or value in api_page.splitlines(), name
+            assert f"| `{value}` |" in pages or value in pages.splitlines(), name
 
 
 def test_api_reference_describes_every_enum_value(api_page):

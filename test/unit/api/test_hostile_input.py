@@ -8,28 +8,20 @@ from datetime import UTC
 
 import pytest
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
 from homelab_api.meta import parse_duration
 from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.install.pool import slot_manifest
-from homelab_autoscaler.lifecycle.node.identity import recorded_identity
-from homelab_autoscaler.lifecycle.pause import PausedTimers
-from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.webhook.admission import UnreadableObjectError, deny, read_review, write_review
 from homelab_autoscaler.schedule.backend.capi.node import applied_taints as recorded_taints
 from homelab_autoscaler.schedule.parser import validate_spec
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.pod_policy import PodPolicy
-from homelab_autoscaler.slot.power_test import PowerTest
-from homelab_autoscaler.slot.reclaim_request import last_handled_request
-from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.slot.record import record_types
 from homelab_autoscaler.util import time_zones
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
@@ -61,29 +53,12 @@ def test_parser_rejects_hostile_text_with_short_message(parse, text):
 @hostile
 def test_hostile_annotation_is_treated_as_unreadable(make, text):
     def annotated_with(obj, value):
-        keys = [key for name, key in vars(names).items() if name.startswith("ANNOTATION_") and isinstance(key, str)]
-        annotations = dict.fromkeys([*keys, ANNOTATION_APPLIED_TAINTS], value)
+        annotations = dict.fromkeys([*record_types(), ANNOTATION_APPLIED_TAINTS], value)
         return obj.model_copy(update={"metadata": obj.metadata.model_copy(update={"annotations": annotations})})
 
-    readers = [
-        (
-            make.slot(),
-            (
-                last_handled_request,
-                PowerTest.read,
-                PendingShutdown.read,
-                ShutdownRecord.read,
-                ProbeRecord.read,
-            ),
-        ),
-        (make.slot(), (recorded_identity,)),
-        (make.group(), (Freeze.read,)),
-        (make.claim(), (PausedTimers.read,)),
-        (CoreNode.from_json({"metadata": {"name": "n"}}), (recorded_taints,)),
-    ]
-    for obj, functions in readers:
-        for read in functions:
-            assert read(annotated_with(obj, text)) == read(annotated_with(obj, "?")), read
+    node = CoreNode.from_json({"metadata": {"name": "n"}})
+    for read in (recorded_taints, *(record_type.read for record_type in record_types().values())):
+        assert read(annotated_with(node, text)) == read(annotated_with(node, "?")), read
     for read in (
         annotation_values.read_time,
         annotation_values.read_seconds,

@@ -1,7 +1,8 @@
 """Reasons why a slot cannot be claimed."""
 
-from homelab_api import names
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.power_test import PowerTest
 
 
 def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings):
@@ -13,12 +14,10 @@ def test_each_obstacle_to_a_new_claim_is_reported_with_its_cause(make, settings)
     gone = make.claim(phase="failed", reason="MachineGone", committed=True)
     assert causes(claims=[gone], jobs=[make.job("startup", "Complete")], node=unreachable) == []
     assert causes(claims=[gone], node=make.node("Unknown", "NodeStatusNeverUpdated")) == [ObstacleKind.SHUTDOWN_PENDING]
-    assert causes(make.slot(metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: "{}"}})) == [
+    assert causes(make.slot(metadata={"annotations": {PendingShutdown.annotation: "{}"}})) == [
         ObstacleKind.SHUTDOWN_PENDING
     ]
-    assert causes(make.slot(metadata={"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: "{}"}})) == [
-        ObstacleKind.POWER_CYCLE_TEST
-    ]
+    assert causes(make.slot(metadata={"annotations": {PowerTest.annotation: "{}"}})) == [ObstacleKind.POWER_CYCLE_TEST]
     assert causes(make.slot(metadata={"deletionTimestamp": make.now}, spec={"paused": True})) == [
         ObstacleKind.DELETING,
         ObstacleKind.PAUSED,

@@ -22,6 +22,7 @@ from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.moved_pods import MovedPods
 from homelab_autoscaler.slot.node_protection import NodeProtection
+from homelab_autoscaler.slot.power_test import PowerTest
 
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 SAFE = names.ANNOTATION_SAFE_TO_EVICT
@@ -147,7 +148,7 @@ def woken_for(waiting, **fields):
 
 def moved(minutes, name="m", *, stuck=False):
     record = MovedPods.of([pod()], NOW - timedelta(minutes=minutes), stuck=stuck)
-    return slot(name, annotations={names.ANNOTATION_MOVED_PODS: record.serialize()})
+    return slot(name, annotations={MovedPods.annotation: record.serialize()})
 
 
 def requested(minutes):
@@ -200,7 +201,7 @@ RELEASED = {
     "five frequent boots": [booted(5, every=15), claim("m", idle_minutes=10)],
     "half-hourly boots": [booted(20, every=30), claim("m", idle_minutes=10)],
     "frequent boots, and idle for long": [booted(6, every=15), claim("m", idle_minutes=30)],
-    "invalid record of moved pods": [pod(), slot("m", annotations={names.ANNOTATION_MOVED_PODS: '{"owners":[{}]}'})],
+    "invalid record of moved pods": [pod(), slot("m", annotations={MovedPods.annotation: '{"ownerUids":[{}]}'})],
     "pending pod that the scheduler does not place": [pending()],
     "pending pod that does not fit": [pending(cpu="5"), claim("m", ready_minutes=0.5)],
     "cordoned for a day": [node("m", unschedulable=True), claim("m", idle_minutes=1441)],
@@ -292,7 +293,7 @@ KEPT = {
     "nominated pod": ([pending("m", cpu="5")], "pending pod lab/web"),
     "cordoned": ([node("m", unschedulable=True)], "node m is cordoned"),
     "control plane": ([node("m", metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})], "control plane"),
-    "power test": ([slot("m", annotations={names.ANNOTATION_POWER_CYCLE_TEST: "{}"})], "power test"),
+    "power test": ([slot("m", annotations={PowerTest.annotation: "{}"})], "power test"),
     "minSize is not met by maintenance": (
         [make(Group, "pool", spec={"wakeOnDemand": {}, "minSize": 1}), slot("other"), claim("other", "Maintenance")],
         "spec.minSize",

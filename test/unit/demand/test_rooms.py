@@ -1,3 +1,5 @@
+import json
+
 import pytest
 from fit_builders import HOSTNAME, pod, pod_spec
 
@@ -29,8 +31,7 @@ def taints(*keys):
 
 
 def remembered(**fields):
-    record = RememberedNode.model_validate({"name": "a", "uid": "old", "allocatable": {"cpu": "4"}, **fields})
-    return {names.ANNOTATION_REMEMBERED_NODE: record.serialize()}
+    return {RememberedNode.annotation: json.dumps({"name": "a", "uid": "old", "allocatable": {"cpu": "4"}, **fields})}
 
 
 def node(uid="old", labels=None, annotations=None, allocatable=None, **spec):

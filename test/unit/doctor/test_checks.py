@@ -24,10 +24,9 @@ from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
 from homelab_autoscaler.install.roles import InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.runtime.certs import create_ca
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeResult
 
 ALL_POLICIES = [*default_policies(InstallNamespaces()), *wake_on_lan_policies(InstallNamespaces()), *agent_policies()]
 NOW = datetime(2027, 3, 1, 12, tzinfo=UTC)

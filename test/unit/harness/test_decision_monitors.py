@@ -16,6 +16,7 @@ from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakes
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
+from homelab_autoscaler.slot.freeze import Freeze
 
 OWNER = {"killIfCommands": ["steam"]}
 WOULD_POWER_OFF = "would drain node node-m and power off machine m because it has no claim"
@@ -74,7 +75,7 @@ def returned():
 
 
 def freeze(history, seconds):
-    return history.put("group", "pool", by="", annotations={names.ANNOTATION_FREEZE: timestamp_after(seconds)})
+    return history.put("group", "pool", by="", annotations={Freeze.annotation: timestamp_after(seconds)})
 
 
 def in_window(**spec):
@@ -277,7 +278,7 @@ def test_startup_during_power_cut_is_detected(history, is_violation):
     violations={
         "only on battery": release(ups(boot(HistoryBuilder()), "OnBattery"), "UpsShed"),
         "reclaimed": shed(boot(HistoryBuilder()).put("reclaim", "m", by="", spec={"slotRef": {"name": "m"}})),
-        "frozen": shed(boot(HistoryBuilder()).put("group", "pool", by="", annotations={names.ANNOTATION_FREEZE: "{}"})),
+        "frozen": shed(boot(HistoryBuilder()).put("group", "pool", by="", annotations={Freeze.annotation: "{}"})),
     },
     valid={"shed": shed(boot(HistoryBuilder()))},
 )

@@ -28,6 +28,7 @@ from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 
 def booted():
@@ -96,7 +97,7 @@ def request_reclaim(scenario):
 
 def mark_reclaim_handled(scenario):
     last = {"nodeUid": "uid-node-m", "requestedAt": timestamp_after(0), "reclaimUid": "uid-m"}
-    return scenario.put("slot", "m", annotations={names.ANNOTATION_LAST_RECLAIM: json.dumps(last)})
+    return scenario.put("slot", "m", annotations={LastReclaim.annotation: json.dumps(last)})
 
 
 def put_reclaim(scenario, **metadata):

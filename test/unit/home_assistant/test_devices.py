@@ -6,12 +6,13 @@ import re
 import pytest
 from harness.builders import Builders, timestamp_at
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.home_assistant.devices import DeviceReader, HomeAssistantDevice, Switch
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.manual_request import ManualRequest
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 
@@ -48,13 +49,15 @@ def test_keep_on_shows_only_a_manual_claim(call):
     [({"call": "Manual"}, True), ({"call": "Adopt"}, False), ({"call": "Manual", "expiresAt": timestamp_at(0)}, False)],
 )
 def test_keep_on_shows_a_shed_manual_claim_until_it_expires(record, is_on):
-    slot = Builders.slot(metadata={"annotations": {names.ANNOTATION_SHED_CLAIM: json.dumps({"uid": "u", **record})}})
+    slot = Builders.slot(
+        metadata={"annotations": {ShedClaim.annotation: json.dumps({"claimUid": "u", "expiresAt": None, **record})}}
+    )
     assert read(slot).switches[Switch.KEEP_ON] is is_on
 
 
 def test_keep_on_shows_a_failed_claim_only_if_it_is_renewed():
     failed = Builders.claim(phase="failed", call="Manual")
-    renewing = Builders.slot(metadata={"annotations": {names.ANNOTATION_MANUAL_REQUEST: failed.uid}})
+    renewing = Builders.slot(metadata={"annotations": ManualRequest(failed.uid).to_annotation()})
     positions = [read(slot, claims=(failed,)).switches[Switch.KEEP_ON] for slot in (renewing, Builders.slot())]
     assert positions == [True, False]
 

@@ -8,7 +8,7 @@ import pytest
 from homelab_api import names
 from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, shutdown_sequence
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
-from homelab_autoscaler.slot.shutdown_record import ShutdownPhase, ShutdownRecord
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "null", "a\x1b[31m"]
 
@@ -35,7 +35,7 @@ def repaired_values(found):
 
 @pytest.mark.parametrize("text", [None, *GARBAGE, "2"])
 def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shutdown_job, settings, text):
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "{}"}
+    annotations = {ShutdownRecord.annotation: "{}"}
     if text is not None:
         annotations[names.ANNOTATION_SHUTDOWN_SEQUENCE] = text
     found = find_repairs(
@@ -62,10 +62,10 @@ def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, 
     "annotations",
     [
         {},
-        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "7", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
-        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "12", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
-        {names.ANNOTATION_SHUTDOWN_RECORD: ShutdownRecord().serialize()},
-        {names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "7", ShutdownRecord.annotation: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQUENCE: "12", ShutdownRecord.annotation: "{}"},
+        {ShutdownRecord.annotation: ShutdownRecord().serialize()},
+        {ShutdownRecord.annotation: "{}"},
     ],
 )
 def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations):
@@ -83,10 +83,10 @@ def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations
         '{"attempts":-7}',
         '{"attempts":"many"}',
         '{"attempts":' + "9" * 5000 + "}",
-        '{"releases":[null,7]}',
-        '{"releases":{"a":1}}',
+        '{"recentStartTimes":[null,7]}',
+        '{"recentStartTimes":{"a":1}}',
         '{"lastAttemptAt":"soon"}',
-        '{"drainSince":"9999-12-31T23:59:59Z"}',
+        '{"drainStartedAt":"9999-12-31T23:59:59Z"}',
         '{"jobName":7}',
     ],
     ids=lambda text: text[:24],
@@ -97,10 +97,10 @@ def test_corrupt_shutdown_record_is_rebuilt_from_jobs(make_snapshot, make_shutdo
         make_shutdown_job(2, -300, owner="uid-worker-01", end="Failed"),
         make_shutdown_job(3, -100, owner="uid-worker-01"),
     )
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
+    annotations = {ShutdownRecord.annotation: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     (found,) = find_repairs(make_snapshot(annotations, jobs=jobs), settings)
     record = ShutdownRecord.parse(found.value)
-    assert len(record.start_times) == 3
+    assert len(record.recent_start_times) == 3
     assert record.job_name == "worker-01-shutdown-3"
     assert record.in_progress
     assert found.message.isprintable()
@@ -110,15 +110,12 @@ def test_missing_record_is_rebuilt_if_sequence_number_or_job_exists(make_snapsho
     number = {names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     (found,) = find_repairs(make_snapshot(number, jobs=(make_shutdown_job(3, -100, owner="uid-worker-01"),)), settings)
     record = ShutdownRecord.parse(found.value)
-    assert record.job_name == record.counted_job == "worker-01-shutdown-3"
+    assert record.job_name == record.last_attempt_job_name == "worker-01-shutdown-3"
     assert record.in_progress is True
     assert "is missing" in found.message
     found = find_repairs(make_snapshot({}, jobs=(make_shutdown_job(3, -100),)), settings)
     assert repaired_values(found)[names.ANNOTATION_SHUTDOWN_SEQUENCE] == "3"
-    assert (
-        ShutdownRecord.parse(repaired_values(found)[names.ANNOTATION_SHUTDOWN_RECORD]).job_name
-        == "worker-01-shutdown-3"
-    )
+    assert ShutdownRecord.parse(repaired_values(found)[ShutdownRecord.annotation]).job_name == "worker-01-shutdown-3"
 
 
 @pytest.mark.parametrize("job_numbers", [(), (2,)])
@@ -131,9 +128,9 @@ def test_rebuilt_record_ends_now_if_latest_job_is_gone(make_snapshot, make_shutd
 
 
 def test_rebuilt_record_of_finished_job_is_closed(make_snapshot, make_shutdown_job, settings):
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "gone", names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
+    annotations = {ShutdownRecord.annotation: "gone", names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     (found,) = find_repairs(make_snapshot(annotations, jobs=(make_shutdown_job(3, -100, end="Complete"),)), settings)
-    assert not json.loads(found.value).get("open", False)
+    assert not json.loads(found.value).get("inProgress", False)
 
 
 @pytest.mark.parametrize("text", ["", "tomorrow", "2031-01-01", "9999-12-31T23:59:59Z", "far"])
@@ -163,7 +160,7 @@ def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, te
 def rebuilt_record(make_snapshot, settings, number, *jobs):
     annotations = {names.ANNOTATION_SHUTDOWN_SEQUENCE: str(number)}
     found = repaired_values(find_repairs(make_snapshot(annotations, jobs=jobs), settings))
-    return ShutdownRecord.parse(found[names.ANNOTATION_SHUTDOWN_RECORD])
+    return ShutdownRecord.parse(found[ShutdownRecord.annotation])
 
 
 def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snapshot, make_shutdown_job, settings, make):
@@ -176,13 +173,13 @@ def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snaps
         make_shutdown_job(1, -3601, owner="uid-worker-01", end="Failed"),
     ]
     assert rebuilt_record(make_snapshot, settings, 5, *jobs) == ShutdownRecord(
-        start_times=(make.at(-20), make.at(0)),
+        recent_start_times=(make.at(-20), make.at(0)),
         attempts=3,
         last_attempt_at=make.at(-20),
-        counted_job="worker-01-shutdown-3",
+        last_attempt_job_name="worker-01-shutdown-3",
         job_name="worker-01-shutdown-5",
         claim_uid="uid-c",
-        phase=ShutdownPhase.IN_PROGRESS,
+        in_progress=True,
     )
 
 
@@ -216,7 +213,7 @@ def test_rebuilt_record_of_first_shutdown_without_job_ends_now(make_snapshot, se
 
 @pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0), ("100000001", 0)])
 def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shutdown_job, settings, text, number):
-    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "{}", names.ANNOTATION_SHUTDOWN_SEQUENCE: text}
+    annotations = {ShutdownRecord.annotation: "{}", names.ANNOTATION_SHUTDOWN_SEQUENCE: text}
     assert shutdown_sequence(make_snapshot(annotations).slot) == number
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(text)]), settings)
     assert repaired_values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQUENCE: "0"})
@@ -224,9 +221,7 @@ def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shut
 
 @pytest.mark.parametrize(("text", "quoted"), [(None, "is missing,"), ("oops", 'has the invalid value "oops",')])
 def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, settings, text, quoted):
-    annotations = (
-        dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQUENCE, names.ANNOTATION_SHUTDOWN_RECORD], text) if text else {}
-    )
+    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQUENCE, ShutdownRecord.annotation], text) if text else {}
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(1)]), settings)
     assert [quoted in repair.message for repair in found] == [True, True]
 

@@ -5,7 +5,6 @@ import json
 import pytest
 from harness.builders import timestamp_at
 
-from homelab_api import names
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import MANUAL
 from homelab_autoscaler.lifecycle.guards.base import OperatorState
@@ -14,7 +13,7 @@ from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, IntentRow
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_on import current_record
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 REQUESTS_MACHINE = OperatorState(intent_rows=[IntentRow(lambda _: Intent(request=ClaimRequest(MANUAL)))])
 
@@ -30,7 +29,7 @@ def test_machine_of_failed_boot_is_handed_over_only_if_it_passes_the_readiness_g
 @pytest.mark.parametrize(("powered_on_at", "state"), [(-30, PowerOnState.BY_OPERATOR), (0, PowerOnState.BY_USER)])
 def test_deleted_claim_demands_power_off_only_of_an_earlier_manual_power_on(make, powered_on_at, state):
     record = {"state": PowerOnState.BY_USER, "since": timestamp_at(powered_on_at)}
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_POWERED_ON: json.dumps(record)}})
+    slot = make.slot(metadata={"annotations": {PowerOnRecord.annotation: json.dumps(record)}})
     claim = make.claim(phase="completed", committed=True, deleting=True)  # Deleted one second before now.
     snapshot = make.snapshot(claim, node=make.node(), slot=slot)
 

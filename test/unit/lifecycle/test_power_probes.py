@@ -2,24 +2,23 @@
 
 import pytest
 
-from homelab_api import names
-from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord, power_mismatch_condition, slot_of_probe
+from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition, slot_of_probe
 from homelab_autoscaler.power.request import PowerAction
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeRecord
 
 
 @pytest.mark.parametrize(("contradictions", "status"), [(0, None), (1, None), (2, "True"), (3, "True")])
 def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, contradictions, status):
     record = ProbeRecord(
-        trigger="1",
+        request="1",
         started_at=make.now,
         job_uid="uid",
-        answer="off",
+        message="off",
         watts=0.0,
         mac_address="52:54:00:12:34:ab",
-        contradictions=contradictions,
+        mismatches=contradictions,
     )
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBE_RESULT: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {ProbeRecord.annotation: record.serialize()}})
     assert ProbeRecord.read(slot) == record
     assert getattr(power_mismatch_condition(slot), "status", None) == status
 
@@ -27,14 +26,14 @@ def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, contrad
 @pytest.mark.parametrize(("contradictions", "outcome"), [(0, ProbeOutcome.PASSED), (1, ProbeOutcome.FAILED)])
 def test_check_fails_if_the_device_reports_off_for_a_ready_node(contradictions, outcome):
     result = ProbeRecord(
-        answer="snmp: off", power_state=PowerAction.OFF, outcome=ProbeOutcome.PASSED, contradictions=contradictions
+        message="snmp: off", power_state=PowerAction.OFF, outcome=ProbeOutcome.PASSED, mismatches=contradictions
     ).result
     assert (result.outcome, "the node is Ready" in result.message) == (outcome, bool(contradictions))
 
 
-@pytest.mark.parametrize("text", ["{}", "{", "[]", '{"against": "x"}'])
+@pytest.mark.parametrize("text", ["{}", "{", "[]", '{"mismatches": "x"}'])
 def test_empty_or_malformed_record_reads_as_no_probe(make, text):
-    assert ProbeRecord.read(make.slot(metadata={"annotations": {names.ANNOTATION_PROBE_RESULT: text}})) == ProbeRecord(
+    assert ProbeRecord.read(make.slot(metadata={"annotations": {ProbeRecord.annotation: text}})) == ProbeRecord(
         "", None, "", "", 0
     )
 

@@ -12,7 +12,7 @@ from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
 from homelab_autoscaler.phase.decision_table import RULES
-from homelab_autoscaler.slot.shutdown_record import ShutdownOutcome, ShutdownRecord
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
@@ -195,7 +195,7 @@ def test_kubelet_reason_and_message_are_truncated(make):
 def test_unconfirmed_shutdown_names_the_cause():
     assert wording.describe_unconfirmed_shutdown(ShutdownRecord()).startswith("every shutdown Job failed, ")
     assert wording.describe_unconfirmed_shutdown(
-        ShutdownRecord(outcome=ShutdownOutcome.UNREACHABLE, last_error="ssh")
+        ShutdownRecord(sent_no_command=True, unreachable=True, last_error="ssh")
     ).startswith("the shutdown Job could not reach the machine (ssh), ")
 
 

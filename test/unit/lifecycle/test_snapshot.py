@@ -30,6 +30,8 @@ from homelab_autoscaler.phase import (
     state,
 )
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 
@@ -254,20 +256,12 @@ def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
     )
 
 
-# Keys of the shutdown record in the tests below:
-#   asker: the UID of the claim that requested the shutdown
-#   open: the shutdown is in progress
-#   releases: the start times of recent shutdowns
-#   lost: why the Job's result is unknown
-#   idle: the Job sent no power command
-#   nobody: the machine was unreachable
-#   said: the last error
 CLAIM_UID = "uid-worker-01-7f4b9c00"
 LOST_JOB_RECORD = {
-    "open": True,
-    "lost": "JobDeleted",
-    "asker": CLAIM_UID,
-    "releases": [timestamp_at(-900), timestamp_at(-120)],
+    "inProgress": True,
+    "jobLostReason": "JobDeleted",
+    "claimUid": CLAIM_UID,
+    "recentStartTimes": [timestamp_at(-900), timestamp_at(-120)],
 }
 
 
@@ -275,14 +269,14 @@ def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None
     """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
     annotations = {}
     if shutdown_record:
-        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = json.dumps(shutdown_record)
+        annotations[ShutdownRecord.annotation] = json.dumps(shutdown_record)
     if shut_down_at:
-        completed = {"since": timestamp_at(-9000), "paidAt": timestamp_at(shut_down_at)}
-        annotations[names.ANNOTATION_PENDING_SHUTDOWN] = json.dumps(completed)
+        completed = {"pendingSince": timestamp_at(-9000), "completedAt": timestamp_at(shut_down_at)}
+        annotations[PendingShutdown.annotation] = json.dumps(completed)
     if grace_until:
         annotations[names.ANNOTATION_RETURN_UNTIL] = timestamp_at(grace_until)
     if reclaimed:
-        annotations[names.ANNOTATION_LAST_RECLAIM] = json.dumps({"reclaimUid": "uid-r"})
+        annotations[LastReclaim.annotation] = json.dumps({"reclaimUid": "uid-r"})
     return make.slot(metadata={"annotations": annotations}, **fields)
 
 
@@ -304,17 +298,17 @@ def node_since(status, changed, created=-3600):
         (None, {"end": None}, -500, True),
         (None, {"end": "Failed", "owner": "other"}, None, True),
         (None, {"end": "Failed", "kind": "startup"}, None, True),
-        ({"idle": True, "asker": CLAIM_UID}, {"end": "Failed"}, None, True),
-        ({"idle": True}, {"end": "Failed"}, None, True),
-        ({"idle": True, "asker": "other"}, {"end": "Failed"}, None, False),
-        ({"idle": True, "asker": CLAIM_UID, "unreachable": True}, {"end": "Failed"}, None, False),
+        ({"sentNoCommand": True, "claimUid": CLAIM_UID}, {"end": "Failed"}, None, True),
+        ({"sentNoCommand": True}, {"end": "Failed"}, None, True),
+        ({"sentNoCommand": True, "claimUid": "other"}, {"end": "Failed"}, None, False),
+        ({"sentNoCommand": True, "claimUid": CLAIM_UID, "unreachable": True}, {"end": "Failed"}, None, False),
         (LOST_JOB_RECORD, None, None, False),
-        ({**LOST_JOB_RECORD, "releases": [timestamp_at(-121)]}, None, None, False),
-        ({**LOST_JOB_RECORD, "releases": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
-        ({**LOST_JOB_RECORD, "open": False}, None, None, True),
-        ({**LOST_JOB_RECORD, "lost": ""}, None, None, True),
-        ({**LOST_JOB_RECORD, "asker": "other"}, None, None, True),
-        ({**LOST_JOB_RECORD, "releases": []}, None, None, True),
+        ({**LOST_JOB_RECORD, "recentStartTimes": [timestamp_at(-121)]}, None, None, False),
+        ({**LOST_JOB_RECORD, "recentStartTimes": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
+        ({**LOST_JOB_RECORD, "inProgress": False}, None, None, True),
+        ({**LOST_JOB_RECORD, "jobLostReason": ""}, None, None, True),
+        ({**LOST_JOB_RECORD, "claimUid": "other"}, None, None, True),
+        ({**LOST_JOB_RECORD, "recentStartTimes": []}, None, None, True),
     ],
 )
 def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(
@@ -337,9 +331,9 @@ def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(
     ("shutdown_record", "status", "node", "heartbeat", "expected"),
     [
         ({}, {}, None, Heartbeat.NOT_FOUND, True),
-        ({"open": True}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({"inProgress": True}, {}, None, Heartbeat.NOT_FOUND, False),
         ({"unreachable": False}, {}, None, Heartbeat.NOT_FOUND, False),
-        ({"asker": "other"}, {}, None, Heartbeat.NOT_FOUND, False),
+        ({"claimUid": "other"}, {}, None, Heartbeat.NOT_FOUND, False),
         ({}, {"readyAt": timestamp_at(-20)}, None, Heartbeat.NOT_FOUND, False),
         ({}, {}, node_since("Unknown", -31), Heartbeat.STOPPED, True),
         ({}, {}, node_since("Unknown", -30), Heartbeat.STOPPED, True),
@@ -355,7 +349,7 @@ def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(
 ):
     """The machine never booted if its Node is absent or was already unreachable at the power-on request (-30)."""
     claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": timestamp_at(-30), **status})
-    slot = slot_with(make, {"unreachable": True, "asker": CLAIM_UID, **shutdown_record})
+    slot = slot_with(make, {"unreachable": True, "claimUid": CLAIM_UID, **shutdown_record})
     assert (
         make.snapshot(claim, node=node, heartbeat=heartbeat, slot=slot).never_booted_and_unreachable(claim) is expected
     )
@@ -403,19 +397,19 @@ def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, prov
     ("shutdown_record", "claim_job_name", "job", "missing"),
     [
         ({}, "", "", ""),
-        ({"asker": ""}, "", "", ""),
-        ({"asker": "deleted-claim"}, "", "", "off-1"),
-        ({"countedJob": "off-1"}, "", "", "off-1"),
+        ({"claimUid": ""}, "", "", ""),
+        ({"claimUid": "deleted-claim"}, "", "", "off-1"),
+        ({"lastAttemptJobName": "off-1"}, "", "", "off-1"),
         ({}, "off-1", "another", "off-1"),
         ({}, "off-1", "off-1", ""),
-        ({"open": False}, "off-1", "", ""),
+        ({"inProgress": False}, "off-1", "", ""),
     ],
 )
 def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(
     make, shutdown_record, claim_job_name, job, missing
 ):
     """Job "off-1" is missing if it is not listed although its attempt was counted or its claim is gone."""
-    slot = slot_with(make, {"open": True, "jobName": "off-1", "asker": CLAIM_UID, **shutdown_record})
+    slot = slot_with(make, {"inProgress": True, "jobName": "off-1", "claimUid": CLAIM_UID, **shutdown_record})
     jobs = [make.job("startup", name=job)] if job else []
     snapshot = make.snapshot(make.claim(shutdownJobName=claim_job_name), jobs=jobs, slot=slot)
     assert snapshot.missing_shutdown_job == missing
@@ -423,7 +417,7 @@ def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(
 
 
 def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown(make):
-    pending = make.slot(metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: "{}"}})
+    pending = make.slot(metadata={"annotations": {PendingShutdown.annotation: "{}"}})
     assert make.snapshot().never_used
     assert not make.snapshot(make.claim()).never_used
     assert not make.snapshot(slot=pending).never_used
@@ -472,7 +466,8 @@ def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(
     claims = [older, make.claim(phase=phase, reason=reason, message="no image", attempt=1)] if phase else []
     found = last_job_failure(
         make.snapshot(
-            *claims, slot=slot_with(make, shutdown_claim_uid and {"asker": shutdown_claim_uid, "said": "no route"})
+            *claims,
+            slot=slot_with(make, shutdown_claim_uid and {"claimUid": shutdown_claim_uid, "lastError": "no route"}),
         )
     )
     assert [(c.type, c.status, c.reason, c.message) for c in found] == (

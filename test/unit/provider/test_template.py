@@ -7,6 +7,7 @@ from homelab_api import names
 from homelab_api.quantity import parse_quantity
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.provider.template import gpu_label, missing_capacity_message, template_node
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 
 def group(**spec):
@@ -182,7 +183,7 @@ def test_invalid_quantity_raises(text):
 
 def remembering(make_slot, name, record, **spec):
     slot = make_slot(name, **spec)
-    annotations = {names.ANNOTATION_REMEMBERED_NODE: json.dumps(record)}
+    annotations = {RememberedNode.annotation: json.dumps(record)}
     return slot.model_copy(update={"metadata": slot.metadata.model_copy(update={"annotations": annotations})})
 
 

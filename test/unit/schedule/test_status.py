@@ -5,7 +5,13 @@ from datetime import datetime, timedelta
 import pytest
 
 from homelab_api.conditions import new_condition
-from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED, ClaimRef, ScheduledMachine
+from homelab_api.fivespot.v1beta1 import (
+    ANNOTATION_OVERRIDE,
+    ANNOTATION_RECLAIM_DISABLED,
+    ANNOTATION_RECLAIM_DISABLED_FIELD,
+    ClaimRef,
+    ScheduledMachine,
+)
 from homelab_autoscaler.schedule.backend.base import BackendResult, MachineRefs, ObservedMachine
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
@@ -23,7 +29,9 @@ ABSENT = ObservedMachine()
 CLOSES, OPENS = "closes 2026-03-04T17:00:00Z", "opens 2026-03-05T09:00:00Z"
 DISABLED, KILLED, INVALID_ZONE = {"enabled": False}, {"killSwitch": True}, {"timezone": "Berlin"}
 DELETED = {"deletionTimestamp": "2026-03-04T09:30:00Z"}
-BY_RECLAIM = {"annotations": {ANNOTATION_RECLAIM_DISABLED: "uid/time"}}
+BY_RECLAIM = {
+    "annotations": {ANNOTATION_RECLAIM_DISABLED: "uid/time", ANNOTATION_RECLAIM_DISABLED_FIELD: "spec.schedule.enabled"}
+}
 INVALID_ZONE_MESSAGE = 'spec.schedule.timezone: "Berlin" is not a known time zone: use "Europe/Berlin"'
 
 

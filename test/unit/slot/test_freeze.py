@@ -4,22 +4,22 @@ from datetime import timedelta
 
 import pytest
 
-from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle import pause
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
-from homelab_autoscaler.lifecycle.pause import PausedTimers, updated_claim_pause
+from homelab_autoscaler.lifecycle.pause import updated_claim_pause
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.paused_timers import PausedTimers
 
 
 @pytest.fixture
 def make_pool():
     def build(value=None):
-        annotations = {} if value is None else {names.ANNOTATION_FREEZE: value}
+        annotations = {} if value is None else {Freeze.annotation: value}
         return Group.from_json(
             {"metadata": {"name": "rack", "namespace": "lab", "annotations": annotations}, "spec": {}}
         )
@@ -34,7 +34,7 @@ def make_frozen_pool(make_pool, make):
 
 
 def pending_claim(make, deadline=600, paused=None, **fields):
-    annotations = {names.ANNOTATION_PAUSED_TIMERS: paused.serialize()} if paused else {}
+    annotations = {PausedTimers.annotation: paused.serialize()} if paused else {}
     at = format_time(make.at(deadline)) if deadline is not None else None
     return make.claim(spec={"deadlineAt": at}, annotations=annotations, **fields)
 
@@ -170,7 +170,7 @@ def test_open_ended_freeze_is_recorded_once_and_ends_with_annotation(make, make_
 
 @pytest.mark.parametrize("value", ["", "x", "[]", "{}", '{"until": 3}', '{"until": "2026-03-04T18:00:00"}'])
 def test_invalid_pause_annotation_on_claim_is_ignored(make, make_frozen_pool, value):
-    claim = make.claim(annotations={names.ANNOTATION_PAUSED_TIMERS: value})
+    claim = make.claim(annotations={PausedTimers.annotation: value})
     assert PausedTimers.read(claim) is None
     assert deadline_pause(make, claim, make_frozen_pool(100, 1000), 130).until == make.at(1000)
 

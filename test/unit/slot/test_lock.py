@@ -134,14 +134,14 @@ def seconds_until_free(make, annotations, lease=None):
         "of another in the same term",
         "of a later leader",
         "of another installation, or of a recreated Lease",
-        "in the format that names no Lease",
-        "acquired by a version that knows of no Lease",
+        "whose Lease annotation names no Lease",
+        "acquired without leader election",
         "bound to no owner",
         "without a number",
         "with an invalid number",
         "of another tool",
         "of another tool that kept our Lease annotation",
-        "as the first version wrote it",
+        "of homecluster-dev/homelab-autoscaler",
     ],
 )
 def test_only_lock_of_earlier_leader_of_same_lease_is_acquired_at_once(make, owner, lease, ours):

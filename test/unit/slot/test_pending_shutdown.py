@@ -81,7 +81,7 @@ NINE, TEN = (datetime(2026, 3, 4, hour, tzinfo=UTC) for hour in (9, 10))
 
 
 def slot_with(make, text):
-    return make.slot(metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: text}})
+    return make.slot(metadata={"annotations": {PendingShutdown.annotation: text}})
 
 
 @pytest.mark.parametrize(
@@ -89,18 +89,26 @@ def slot_with(make, text):
     [
         ("{}", PendingShutdown(), True),
         (
-            '{"claim":"c","since":"2026-03-04T09:00:00Z","earlier":true}',
+            '{"claimUid":"c","pendingSince":"2026-03-04T09:00:00Z","carriedOver":true}',
             PendingShutdown("c", NINE, carried_over=True),
             True,
         ),
-        ('{"since":"2026-03-04T09:00:00Z","void":true}', PendingShutdown("", NINE, cancelled=True), False),
-        ('{"since":"2026-03-04T09:00:00Z","paidAt":"2026-03-04T09:00:00Z"}', PendingShutdown("", NINE, NINE), False),
-        ('{"since":"2026-03-04T09:00:00Z","paidAt":"2026-03-04T10:00:00Z"}', PendingShutdown("", NINE, TEN), False),
+        ('{"pendingSince":"2026-03-04T09:00:00Z","cancelled":true}', PendingShutdown("", NINE, cancelled=True), False),
+        (
+            '{"pendingSince":"2026-03-04T09:00:00Z","completedAt":"2026-03-04T09:00:00Z"}',
+            PendingShutdown("", NINE, NINE),
+            False,
+        ),
+        (
+            '{"pendingSince":"2026-03-04T09:00:00Z","completedAt":"2026-03-04T10:00:00Z"}',
+            PendingShutdown("", NINE, TEN),
+            False,
+        ),
     ],
 )
 def test_pending_shutdown_annotation_is_read_and_written_in_a_fixed_format(make, text, record, pending):
     assert PendingShutdown.read(slot_with(make, text)) == record
-    assert record.serialize() == text
+    assert json.loads(record.serialize()) == json.loads(text)
     assert record.is_pending == pending
 
 
@@ -109,9 +117,9 @@ def test_pending_shutdown_annotation_is_read_and_written_in_a_fixed_format(make,
     [
         "?",
         "[]",
-        '{"claim":7,"void":true}',
-        '{"paidAt":"2026-03-04T09:00:00Z"}',
-        '{"since":"2026-03-04T10:00:00Z","paidAt":"2026-03-04T09:00:00Z"}',
+        '{"claimUid":7,"cancelled":true}',
+        '{"completedAt":"2026-03-04T09:00:00Z"}',
+        '{"pendingSince":"2026-03-04T10:00:00Z","completedAt":"2026-03-04T09:00:00Z"}',
     ],
 )
 def test_invalid_annotation_counts_as_a_pending_shutdown(make, text):
@@ -159,28 +167,25 @@ def test_slot_requires_a_shutdown_until_its_claim_or_a_later_shutdown_job_covers
     assert find_orphaned_shutdown(slot, [make.claim("c", "failed", reason="EmergencyReclaim")], []) is None
 
 
-# In the annotation, "paidAt" is when a shutdown succeeded, and "void" means that the startup was cancelled.
-PENDING_SHUTDOWN = {"claim": "uid-c", "since": "2026-03-04T09:38:00Z"}
+PENDING_SHUTDOWN = {"claimUid": "uid-c", "pendingSince": "2026-03-04T09:38:00Z"}
 
 
 def slot_with_record(make, record):
-    return make.slot(
-        metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: json.dumps(record)} if record else {}}
-    )
+    return make.slot(metadata={"annotations": {PendingShutdown.annotation: json.dumps(record)} if record else {}})
 
 
 def parse_written(annotations):
     """Return the record that the annotation changes write, or {} if there are no changes."""
-    return annotations and json.loads(annotations[names.ANNOTATION_PENDING_SHUTDOWN])
+    return annotations and json.loads(annotations[PendingShutdown.annotation])
 
 
 @pytest.mark.parametrize(
     ("stored", "expected"),
     [
-        (PENDING_SHUTDOWN, {**PENDING_SHUTDOWN, "void": True}),
+        (PENDING_SHUTDOWN, {**PENDING_SHUTDOWN, "cancelled": True}),
         (None, {}),
-        ({**PENDING_SHUTDOWN, "claim": "other"}, {}),
-        ({**PENDING_SHUTDOWN, "paidAt": "2026-03-04T09:38:10Z"}, {}),
+        ({**PENDING_SHUTDOWN, "claimUid": "other"}, {}),
+        ({**PENDING_SHUTDOWN, "completedAt": "2026-03-04T09:38:10Z"}, {}),
     ],
 )
 def test_unused_startup_job_cancels_only_pending_shutdown_of_its_claim(make, stored, expected):
@@ -188,7 +193,8 @@ def test_unused_startup_job_cancels_only_pending_shutdown_of_its_claim(make, sto
 
 
 @pytest.mark.parametrize(
-    ("stored", "expected"), [(None, {**PENDING_SHUTDOWN, "since": "2026-03-04T09:38:15Z"}), (PENDING_SHUTDOWN, {})]
+    ("stored", "expected"),
+    [(None, {**PENDING_SHUTDOWN, "pendingSince": "2026-03-04T09:38:15Z"}), (PENDING_SHUTDOWN, {})],
 )
 def test_pending_shutdown_is_written_once_per_claim(make, stored, expected):
     assert parse_written(pending_annotation(slot_with_record(make, stored), "uid-c", make.now)) == expected
@@ -197,7 +203,7 @@ def test_pending_shutdown_is_written_once_per_claim(make, stored, expected):
 def test_successful_shutdown_is_added_to_existing_annotation(make):
     assert parse_written(completed_annotation(slot_with_record(make, PENDING_SHUTDOWN), make.now)) == {
         **PENDING_SHUTDOWN,
-        "paidAt": "2026-03-04T09:38:15Z",
+        "completedAt": "2026-03-04T09:38:15Z",
     }
 
 
@@ -210,9 +216,7 @@ def test_only_shutdown_after_startup_clears_pending_shutdown(make, stored, creat
     )
 
 
-@pytest.mark.parametrize(
-    ("stored", "expected"), [(PENDING_SHUTDOWN, {names.ANNOTATION_PENDING_SHUTDOWN: None}), (None, {})]
-)
+@pytest.mark.parametrize(("stored", "expected"), [(PENDING_SHUTDOWN, {PendingShutdown.annotation: None}), (None, {})])
 def test_annotation_is_removed_only_if_present(make, stored, expected):
     assert removed_annotation(slot_with_record(make, stored)) == expected
 

@@ -4,7 +4,6 @@ from datetime import UTC, datetime
 
 import pytest
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
@@ -15,9 +14,9 @@ def slot_with(annotations):
 
 def test_record_is_read_back_and_not_written_twice():
     record = PowerOnRecord(PowerOnState.SHUT_DOWN, datetime(2026, 3, 4, tzinfo=UTC), "a", "b", "c", "d", "e", 2)
-    slot = slot_with(record.changes_to(slot_with({})))
+    slot = slot_with(record.to_annotation())
     assert PowerOnRecord.read(slot) == record
-    assert record.changes_to(slot) == {}
+    assert PowerOnRecord.changes(slot, record) == {}
 
 
 @pytest.mark.parametrize(
@@ -30,10 +29,10 @@ def test_record_is_read_back_and_not_written_twice():
         '{"state": "Someone"}',
         '{"state": {}}',
         '{"state": "OnByOperator", "since": "9999-12-31T23:59:59Z"}',
-        '{"state": "OnByOperator", "boot": 1}',
-        '{"state": "OnByOperator", "quickReturns": 1e999}',
+        '{"state": "OnByOperator", "nodeBootId": 1}',
+        '{"state": "OnByOperator", "immediateRestarts": 1e999}',
     ],
     ids=lambda text: text[:60],
 )
 def test_invalid_record_counts_as_missing(text):
-    assert PowerOnRecord.read(slot_with({names.ANNOTATION_POWERED_ON: text})) is None
+    assert PowerOnRecord.read(slot_with({PowerOnRecord.annotation: text})) is None

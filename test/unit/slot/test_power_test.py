@@ -2,23 +2,22 @@
 
 import pytest
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.power_test import PowerTest
 
 
 def read_annotation(make, text):
-    return PowerTest.read(make.slot(metadata={"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: text}}))
+    return PowerTest.read(make.slot(metadata={"annotations": {PowerTest.annotation: text}}))
 
 
-@pytest.mark.parametrize(("call", "stored"), [(Call.MANUAL, "Manual"), (None, "off")])
+@pytest.mark.parametrize(("call", "stored"), [(Call.MANUAL, '"previousClaimSource":"Manual",'), (None, "")])
 def test_annotation_stores_previous_machine_state(make, call, stored):
-    text = f'{{"until": "2026-03-04T09:38:15Z", "found": "{stored}", "by": "admin"}}'
+    text = f'{{{stored}"startedBy":"admin","until":"2026-03-04T09:38:15Z"}}'
     assert PowerTest(make.now, call, "admin").serialize() == text
     assert read_annotation(make, text) == PowerTest(make.now, call, "admin")
 
 
-@pytest.mark.parametrize("text", ["?", "[]", "{}", '{"until": "soon", "found": "off", "by": "admin"}'])
+@pytest.mark.parametrize("text", ["?", "[]", "{}", '{"until": "soon", "startedBy": "admin"}'])
 def test_invalid_annotation_is_ignored(make, text):
     assert read_annotation(make, text) is None
 

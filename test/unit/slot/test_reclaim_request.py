@@ -6,7 +6,6 @@ from homelab_api import names
 from homelab_autoscaler.slot.reclaim_request import (
     LastReclaim,
     is_created_before_return_grace_end,
-    last_handled_request,
     pending_reclaim_request,
     read_reclaim_request,
 )
@@ -52,9 +51,9 @@ def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, va
     ],
 )
 def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, commands, handled, is_pending):
-    annotations = {names.ANNOTATION_LAST_RECLAIM: handled.serialize()}
+    annotations = {LastReclaim.annotation: handled.serialize()}
     slot = make.slot(spec={"killIfCommands": commands}, metadata={"annotations": annotations})
-    assert last_handled_request(slot) == handled
+    assert LastReclaim.read(slot) == handled
     assert (pending_reclaim_request(node_with_request(make), slot, []) is not None) is is_pending
 
 

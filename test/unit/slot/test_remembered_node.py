@@ -1,5 +1,7 @@
 """Which keys the remembered node holds, and its size limit."""
 
+from dataclasses import replace
+
 import pytest
 
 from homelab_api import names
@@ -52,7 +54,7 @@ def test_keys_that_users_set_are_kept():
 def test_record_of_huge_node_fits_and_counts_what_it_dropped(kind):
     keys = [f"{'d' * 250}/{'n' * 55}{number}" for number in range(200)]
     huge = record(**{"taints": ["dedicated"], kind: ["dedicated", *keys]})
-    bounded = huge.model_copy(update={"changing": list(huge.annotations)}).bounded()
+    bounded = replace(huge, changing_annotations=list(huge.annotations)).bounded()
     assert len(bounded.serialize().encode()) <= MAX_RECORD_BYTES
     assert bounded.taints[0].key == "dedicated"
-    assert len(bounded.metadata_keys) + bounded.dropped_count == len(huge.metadata_keys)
+    assert len(bounded.metadata_keys) + bounded.dropped_key_count == len(huge.metadata_keys)

@@ -4,11 +4,8 @@ from datetime import timedelta
 
 import pytest
 
-from homelab_api import names
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.shutdown_record import (
-    ShutdownOutcome,
-    ShutdownPhase,
     ShutdownRecord,
     next_attempt_or_retry_at,
 )
@@ -20,7 +17,7 @@ HOUR = timedelta(hours=1)
 def test_record_round_trips_through_annotation(make):
     record = ShutdownRecord().started(make.now, HOUR, "worker-01-shutdown-4", "uid-c").with_attempt(make.now, 2)
     record = record.with_drain(make.at(-30), timedelta())
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: record.serialize()}})
     assert ShutdownRecord.read(slot) == record
 
 
@@ -46,7 +43,7 @@ def test_flapping_pause_is_not_shortened_when_old_shutdowns_expire(make):
 def test_reset_clears_attempts_and_keeps_shutdown_times(make):
     record = ShutdownRecord().started(make.now, HOUR, "j", "").with_attempt(make.now, 3)
     assert record.with_attempts_reset() == ShutdownRecord(
-        start_times=(make.now,), job_name="j", phase=ShutdownPhase.IN_PROGRESS
+        recent_start_times=(make.now,), job_name="j", in_progress=True
     )
 
 
@@ -86,37 +83,37 @@ def test_future_timestamps_do_not_delay_shutdown(make):
         record = record.started(future + timedelta(seconds=number), HOUR, "job", "uid")
     assert record.flapping_until(future + timedelta(seconds=9), SETTINGS) is not None
     assert record.flapping_until(make.now, SETTINGS) is None
-    assert record.started(make.now, HOUR, "job", "uid").start_times == (make.now,)
+    assert record.started(make.now, HOUR, "job", "uid").recent_start_times == (make.now,)
     assert next_attempt_or_retry_at(3, future, make.now, SETTINGS) == 1
 
 
 def test_every_field_is_stored_under_its_name_and_empty_fields_are_left_out():
     stored = {
-        "releases": ["2026-03-04T09:00:00Z"],
+        "recentStartTimes": ["2026-03-04T09:00:00Z"],
         "jobName": "j",
-        "asker": "uid-c",
-        "open": True,
+        "claimUid": "uid-c",
+        "inProgress": True,
         "endedAt": "2026-03-04T09:00:01Z",
-        "lost": "JobDeleted",
-        "idle": True,
+        "jobLostReason": "JobDeleted",
+        "sentNoCommand": True,
         "unreachable": True,
-        "said": "no route",
+        "lastError": "no route",
         "attempts": 2,
         "lastAttemptAt": "2026-03-04T09:00:02Z",
-        "countedJob": "i",
-        "drainSince": "2026-03-04T09:00:03Z",
-        "drainLimit": "30s",
-        "leftSince": "2026-03-04T09:00:04Z",
+        "lastAttemptJobName": "i",
+        "drainStartedAt": "2026-03-04T09:00:03Z",
+        "drainTimeout": "30s",
+        "volumeWaitStartedAt": "2026-03-04T09:00:04Z",
     }
     assert json.loads(ShutdownRecord.parse(json.dumps(stored)).serialize()) == stored
     assert ShutdownRecord.parse("{}") == ShutdownRecord()
-    assert ShutdownRecord().serialize() == '{"releases":[]}'
-    assert ShutdownRecord(attempts=1).serialize() == '{"releases":[],"attempts":1}'
+    assert ShutdownRecord().serialize() == "{}"
+    assert ShutdownRecord(attempts=1).serialize() == '{"attempts":1}'
 
 
 @pytest.mark.parametrize(("claim_uid", "kept"), [("uid-c", (True, True, "no route")), ("other", (False, False, ""))])
 def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, claim_uid, kept):
-    record = ShutdownRecord(claim_uid="uid-c", outcome=ShutdownOutcome.UNREACHABLE, last_error="no route").started(
+    record = ShutdownRecord(claim_uid="uid-c", sent_no_command=True, unreachable=True, last_error="no route").started(
         make.now, HOUR, "j", claim_uid
     )
     assert (record.sent_no_command, record.unreachable, record.last_error) == kept
@@ -124,54 +121,45 @@ def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, claim_uid,
 
 @pytest.mark.parametrize("unreachable", [False, True])
 def test_job_that_reached_no_machine_is_not_counted_as_shutdown(make, unreachable):
-    record = ShutdownRecord(start_times=(make.at(-20), make.at(-10)), phase=ShutdownPhase.IN_PROGRESS).ended(
+    record = ShutdownRecord(recent_start_times=(make.at(-20), make.at(-10)), in_progress=True).ended(
         make.now, unreachable=unreachable
     )
     start_times = (make.at(-20),) if unreachable else (make.at(-20), make.at(-10))
-    outcome = ShutdownOutcome.UNREACHABLE_MAY_HAVE_RUN if unreachable else ShutdownOutcome.MAY_HAVE_RUN
-    assert record == ShutdownRecord(start_times=start_times, ended_at=make.now, outcome=outcome)
-
-
-@pytest.mark.parametrize("flags", [{}, {"idle": True}, {"unreachable": True}, {"idle": True, "unreachable": True}])
-def test_every_outcome_is_written_as_it_was_read(flags):
-    body = {"releases": [], **flags}
-    assert json.loads(ShutdownRecord.parse(json.dumps(body)).serialize()) == body
+    assert record == ShutdownRecord(recent_start_times=start_times, ended_at=make.now, unreachable=unreachable)
 
 
 @pytest.mark.parametrize(("before", "after"), [(0, 0), (1, 0), (3, 2)])
 def test_job_that_never_ran_is_not_counted(make, before, after):
     """Undoing an attempt lowers the count from `before` to `after`. A rollback also drops the last start time."""
     start_times = (make.at(-20), make.at(-10))
-    record = ShutdownRecord(start_times=start_times, job_name="j", phase=ShutdownPhase.IN_PROGRESS).with_attempt(
+    record = ShutdownRecord(recent_start_times=start_times, job_name="j", in_progress=True).with_attempt(
         make.now, before
     )
     expected = ShutdownRecord(attempts=after, last_attempt_at=make.now if after else None)
-    assert record.without_attempt() == replace(
-        expected, start_times=start_times, job_name="j", phase=ShutdownPhase.IN_PROGRESS
-    )
-    assert record.rolled_back("j") == replace(expected, start_times=(make.at(-20),))
+    assert record.without_attempt() == replace(expected, recent_start_times=start_times, job_name="j", in_progress=True)
+    assert record.rolled_back("j") == replace(expected, recent_start_times=(make.at(-20),))
     assert record.rolled_back("other") == record
-    assert record.aborted() == replace(record, phase=ShutdownPhase.IDLE)
+    assert record.aborted() == replace(record, in_progress=False)
 
 
 @pytest.mark.parametrize(("job", "counted"), [("j", "earlier"), ("", "")])
 def test_attempts_of_earlier_jobs_stay_counted(job, counted):
-    record = ShutdownRecord(attempts=2, job_name=job, counted_job=counted)
+    record = ShutdownRecord(attempts=2, job_name=job, last_attempt_job_name=counted)
     assert record.without_attempt() == record
 
 
 @pytest.mark.parametrize(("first", "counts"), [(-3599, True), (-3600, False), (-3601, False)])
 def test_shutdown_counts_toward_flapping_for_less_than_one_hour(make, first, counts):
     """Six shutdowns within one hour cause a 30-minute pause. The oldest of the six started at `first`."""
-    record = ShutdownRecord(start_times=(make.at(first), *[make.now] * 4))
-    assert len(record.started(make.now, HOUR, "j", "").start_times) == (6 if counts else 5)
-    record = replace(record, start_times=(*record.start_times, make.now))
+    record = ShutdownRecord(recent_start_times=(make.at(first), *[make.now] * 4))
+    assert len(record.started(make.now, HOUR, "j", "").recent_start_times) == (6 if counts else 5)
+    record = replace(record, recent_start_times=(*record.recent_start_times, make.now))
     assert record.flapping_until(make.now, SETTINGS) == (make.at(1800) if counts else None)
     assert record.flapping_until(make.at(1801), SETTINGS) is None
 
 
 def test_more_shutdowns_than_limit_also_cause_pause(make):
-    assert ShutdownRecord(start_times=(make.now,) * 7).flapping_until(make.now, SETTINGS) == make.at(1800)
+    assert ShutdownRecord(recent_start_times=(make.now,) * 7).flapping_until(make.now, SETTINGS) == make.at(1800)
 
 
 @pytest.mark.parametrize("attempts", [3, 4])

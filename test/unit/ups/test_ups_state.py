@@ -5,7 +5,6 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.reading import Reading
@@ -109,7 +108,7 @@ def test_charge_on_mains_is_stored_in_steps():
 
 
 def slot_with_record(text):
-    metadata = {"name": "m", "annotations": {names.ANNOTATION_SHED_CLAIM: text}}
+    metadata = {"name": "m", "annotations": {ShedClaim.annotation: text}}
     return Node.from_json({"metadata": metadata, "spec": {"kubernetesNodeName": "node-m"}})
 
 
@@ -120,7 +119,13 @@ def test_shed_record_survives_round_trip():
 
 @pytest.mark.parametrize(
     "text",
-    ["", "[]", '{"uid": "a", "call": []}', '{"call": "Manual"}', '{"uid": "a", "call": "Manual", "expiresAt": "soon"}'],
+    [
+        "",
+        "[]",
+        '{"claimUid": "a", "call": [], "expiresAt": null}',
+        '{"call": "Manual", "expiresAt": null}',
+        '{"claimUid": "a", "call": "Manual", "expiresAt": "soon"}',
+    ],
 )
 def test_invalid_shed_record_is_ignored(text):
     assert ShedClaim.read(slot_with_record(text)) is None

@@ -8,6 +8,7 @@ from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
 from homelab_autoscaler.slot.pod_policy import PodPolicy
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.webhook.claims import NO_DEADLINE_WARNING, SCALE_DOWN_WARNING, ClaimValidator
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
@@ -77,7 +78,7 @@ def test_claim_updates_and_deletes_are_always_allowed(make, operation, subresour
 )
 def test_shed_pool_accepts_only_the_expired_successor_of_a_shed_claim(make, predecessor, expires_in, allowed):
     slot, claim = make.slot(), make.claim(call="Manual", spec={"expiresAt": format_time(make.at(expires_in))})
-    slot.metadata.annotations[names.ANNOTATION_SHED_CLAIM] = '{"uid": "shed", "call": "Manual"}'
+    slot.metadata.annotations[ShedClaim.annotation] = '{"claimUid": "shed", "call": "Manual", "expiresAt": null}'
     claim.metadata.annotations[names.ANNOTATION_HANDOVER_FROM] = predecessor
     pool = Group.from_json({**make.group(ups=UPS_SPEC).to_json(), "status": {"ups": {"state": "Shedding"}}})
     admission = ClaimValidator(lambda *_: slot, lambda *_: [], lambda *_: None, lambda: make.at(0), lambda *_: pool)

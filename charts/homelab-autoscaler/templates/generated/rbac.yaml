@@ -1723,41 +1723,41 @@ spec:
           - nodes
         scope: '*'
   validations:
-    - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff'' in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim'' in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request'' in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/manual-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node'' in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+    - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim'' in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/maintenance-record'' in variables.after) || ''infra.homecluster.dev/maintenance-record'' in variables.before && variables.before[''infra.homecluster.dev/maintenance-record''] == variables.after[''infra.homecluster.dev/maintenance-record'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/maintenance-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/power-on-record'' in variables.after) || ''infra.homecluster.dev/power-on-record'' in variables.before && variables.before[''infra.homecluster.dev/power-on-record''] == variables.after[''infra.homecluster.dev/power-on-record'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-on-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+    - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request'' in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/manual-request. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/moved-pods'' in variables.after) || ''infra.homecluster.dev/moved-pods'' in variables.before && variables.before[''infra.homecluster.dev/moved-pods''] == variables.after[''infra.homecluster.dev/moved-pods'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/moved-pods. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/pending-shutdown'' in variables.after) || ''infra.homecluster.dev/pending-shutdown'' in variables.before && variables.before[''infra.homecluster.dev/pending-shutdown''] == variables.after[''infra.homecluster.dev/pending-shutdown'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/pending-shutdown. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim'' in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
-      reason: Forbidden
     - expression: '!(''infra.homecluster.dev/power-devices'' in variables.after) || ''infra.homecluster.dev/power-devices'' in variables.before && variables.before[''infra.homecluster.dev/power-devices''] == variables.after[''infra.homecluster.dev/power-devices'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/power-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/power-on-record'' in variables.after) || ''infra.homecluster.dev/power-on-record'' in variables.before && variables.before[''infra.homecluster.dev/power-on-record''] == variables.after[''infra.homecluster.dev/power-on-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-on-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node'' in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices'' in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
-    - expression: '!(''infra.homecluster.dev/moved-pods'' in variables.after) || ''infra.homecluster.dev/moved-pods'' in variables.before && variables.before[''infra.homecluster.dev/moved-pods''] == variables.after[''infra.homecluster.dev/moved-pods'']'
-      message: 'only the operator can set or change the annotation infra.homecluster.dev/moved-pods. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+    - expression: '!(''infra.homecluster.dev/shed-claim'' in variables.after) || ''infra.homecluster.dev/shed-claim'' in variables.before && variables.before[''infra.homecluster.dev/shed-claim''] == variables.after[''infra.homecluster.dev/shed-claim'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/shed-claim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/shutdown-record'' in variables.after) || ''infra.homecluster.dev/shutdown-record'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-record''] == variables.after[''infra.homecluster.dev/shutdown-record'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-record. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/wake-backoff'' in variables.after) || ''infra.homecluster.dev/wake-backoff'' in variables.before && variables.before[''infra.homecluster.dev/wake-backoff''] == variables.after[''infra.homecluster.dev/wake-backoff'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/wake-backoff. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
   variables:
     - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'

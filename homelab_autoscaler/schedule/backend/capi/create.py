@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason, ObjectRef
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
-from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, ForbiddenError
+from homelab_autoscaler.runtime import AlreadyExistsError, ApiError
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS, server_version
 from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects
@@ -150,7 +150,7 @@ def _machine_kind(discovery: KindDiscovery) -> type[Unstructured]:
 def _joinable_cluster(
     discovery: KindDiscovery, scheduled_machine: ScheduledMachine, version: str
 ) -> Unstructured | None:
-    """Return the Cluster, or None if it cannot be read. Raise CreationBlockedError if it is missing or being deleted.
+    """Return the Cluster, or None if its kind is absent. Raise CreationBlockedError if it is missing or being deleted.
 
     Cluster API cannot delete a Machine whose Cluster is gone, and cannot finish deleting a Cluster while new Machines
     keep appearing.
@@ -159,10 +159,7 @@ def _joinable_cluster(
     kind = discovery.find(CORE_GROUP, "Cluster", version)
     if kind is None:
         return None  # The Cluster kind is not served, so the Cluster cannot be checked.
-    try:
-        cluster = discovery.get_object(kind, name, scheduled_machine.namespace)
-    except ForbiddenError:
-        return None  # The RBAC roles of older operator versions do not allow reading Clusters, so skip the check.
+    cluster = discovery.get_object(kind, name, scheduled_machine.namespace)
     if cluster is None:
         text = (
             f'spec.clusterName: Cluster "{name}" does not exist in namespace "{scheduled_machine.namespace}". Create '

@@ -57,7 +57,7 @@ _ESSENTIAL = re.compile(
 )
 """The fields that shuffled and real-time runs must match. The monitors check the claims and Jobs."""
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)")
-_UID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}|^[0-9a-f]{12}( [0-9a-f]{12})*$")
+_UID = re.compile(r'[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}|"[0-9a-f]{12}"')
 """Also matches the digests of a slot's power devices, which depend on its UID."""
 
 

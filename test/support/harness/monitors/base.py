@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, ClassVar
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason
+from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -215,7 +216,7 @@ def has_pending_request(slot: str, state: ReplayState) -> bool:
     if body is None or node is None or annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED) != "true":
         return False
     schedules = [entry for entry in state.all("schedule") if (entry["spec"].get("slotRef") or {}).get("name") == slot]
-    last = json.loads(annotations(body).get(names.ANNOTATION_LAST_RECLAIM, "{}"))
+    last = json.loads(annotations(body).get(LastReclaim.annotation, "{}"))
     request_key = (node["metadata"]["uid"], annotations(node).get(names.ANNOTATION_RECLAIM_REQUESTED_AT, ""))
     reclaimable = any(entry["spec"].get("killIfCommands") for entry in (body, *schedules))
     return reclaimable and request_key != (last.get("nodeUid"), last.get("requestedAt"))

@@ -22,7 +22,7 @@ from harness.monitors.ground_truth import node_ready
 from harness.monitors.power import MANUAL_SENDER, is_abandoned
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
-from homelab_autoscaler.slot.power_on_record import PowerOnState
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -114,7 +114,7 @@ def _stays_on_for_person(slot: str, state: ReplayState) -> bool:
     """Return whether a person has powered the machine on, and the operator has recorded that."""
     accepted = [entry for entry in state.commands if (entry.machine, entry.result) == (slot, "accepted")]
     is_manual = not accepted or (accepted[-1].command, accepted[-1].sender) == ("on", MANUAL_SENDER)
-    record = annotations(state.objects.get(("slot", slot))).get(names.ANNOTATION_POWERED_ON, "")
+    record = annotations(state.objects.get(("slot", slot))).get(PowerOnRecord.annotation, "")
     return is_manual and (PowerOnState.BY_OWNER in record or PowerOnState.BY_USER in record)
 
 

@@ -28,6 +28,7 @@ from harness.monitors.schedules import WindowTracker, deleted_by_operator
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_autoscaler.slot.freeze import Freeze
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -228,7 +229,7 @@ def group_of(slot: str, state: ReplayState) -> JsonObject | None:
 
 def is_frozen(slot: str, at: datetime, state: ReplayState) -> bool:
     """Return whether the slot's pool has a freeze annotation that has not ended."""
-    text = annotations(group_of(slot, state)).get(names.ANNOTATION_FREEZE)
+    text = annotations(group_of(slot, state)).get(Freeze.annotation)
     if text is None:
         return False
     until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)

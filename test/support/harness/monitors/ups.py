@@ -10,6 +10,7 @@ from harness.monitors.ground_truth import GroundTruthMonitor, is_frozen, is_on_b
 from harness.record import ObjectChange
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -103,4 +104,4 @@ def _request(claim: JsonObject) -> str:
 def _is_discarded_by_user(entry: RecordEntry, state: ReplayState) -> bool:
     if not isinstance(entry, ObjectChange) or entry.kind != "slot" or state.author(entry):
         return False
-    return names.ANNOTATION_SHED_CLAIM in annotations(entry.before).keys() - annotations(entry.after).keys()
+    return ShedClaim.annotation in annotations(entry.before).keys() - annotations(entry.after).keys()

@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING, Final
 from harness.scenarios.lifecycle import Scenario
 from harness.scenarios.schedules import wait_until_active_and_ready
 from harness.schedule import ALWAYS_OPEN, ScheduleClient
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Call, Group, Node
-from homelab_autoscaler.maintenance.record import MaintenanceRecord
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -63,14 +62,14 @@ def _make_overdue(pool: VirtualPool, machine: str) -> None:
     # The operator removes the record until it has seen that the pool has maintenance.
     pool.until("the slot has a record", lambda: MaintenanceRecord.read(pool.slot(machine)) is not None)
     record = MaintenanceRecord(off_since=pool.now().replace(microsecond=0) - timedelta(days=15))
-    annotations = {names.ANNOTATION_MAINTENANCE: record.serialize()}
+    annotations = {MaintenanceRecord.annotation: record.serialize()}
     pool.client.patch(Node, machine, pool.namespace, MergePatch({"metadata": {"annotations": annotations}}))
 
 
 def _wait_for_end_of_wake(pool: VirtualPool, machine: str) -> None:
     def has_ended() -> bool:
         record = MaintenanceRecord.read(pool.slot(machine))
-        return record is not None and record.wake_at is not None and not record.is_waking
+        return record is not None and record.last_wake_at is not None and not record.wake_in_progress
 
     pool.until("the wake has ended", has_ended)
 

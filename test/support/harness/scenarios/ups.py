@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Final
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UPS_SPEC
 
 from harness.scenarios.lifecycle import Scenario, wait_until_off
-from homelab_api import names
 from homelab_api.v2alpha1 import Call, Group, UpsState
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -48,7 +48,7 @@ def _claim_manually(pool: VirtualPool, machine: str) -> None:
 def _wait_until_restored(pool: VirtualPool, machine: str) -> None:
     _wait_for_state(pool, UpsState.MAINS)
     pool.until("ready again", lambda: any(pool.phase(claim) == "ready" for claim in pool.claims()))
-    pool.until("no record", lambda: names.ANNOTATION_SHED_CLAIM not in pool.slot(machine).metadata.annotations)
+    pool.until("no record", lambda: ShedClaim.annotation not in pool.slot(machine).metadata.annotations)
 
 
 _COMMON: Final = {"group": {"ups": UPS_SPEC}, "wait_for_end": _wait_until_restored, "virtual_only": True}

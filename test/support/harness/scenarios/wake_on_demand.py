@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
 from harness.scenarios.lifecycle import Scenario
-from homelab_autoscaler.demand.backoff import WakeBackoff
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool

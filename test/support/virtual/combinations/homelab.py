@@ -393,7 +393,7 @@ class Homelab:
         return is_requested or self.node_reclaim(machine) is not None
 
     def _annotate_group(self, freeze: str | None) -> None:
-        self.cluster.annotate(self.cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze})
+        self.cluster.annotate(self.cluster.get(Group, "pool"), {Freeze.annotation: freeze})
 
     def _is_frozen(self) -> bool:
         freeze = Freeze.read(self.cluster.get(Group, "pool"))

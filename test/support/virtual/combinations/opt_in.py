@@ -9,6 +9,7 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
+from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.state import resume_annotation
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS
@@ -144,10 +145,10 @@ class OptInHomelab(Homelab):
     def discard_shed_claim(self, machine: Machine) -> str:
         """Act like `unclaim` for a machine whose claim was shed."""
         slot = self.cluster.slot(machine.name)
-        if slot is None or names.ANNOTATION_SHED_CLAIM not in slot.metadata.annotations:
+        if slot is None or ShedClaim.annotation not in slot.metadata.annotations:
             return ""
         self.unclaim(machine)
-        self.cluster.annotate(slot, {names.ANNOTATION_SHED_CLAIM: None})
+        self.cluster.annotate(slot, {ShedClaim.annotation: None})
         machine.claimed_without_end = False
         return "a user discards its shed claim"
 

@@ -16,9 +16,9 @@ from harness import monitors
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
 from homelab_api.v2alpha1.demand import WakeFor
-from homelab_autoscaler.demand.backoff import WakeBackoff
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from virtual.combinations.homelab import FEATURES, UNDISTURBED_SECONDS, Homelab
 from virtual.combinations.opt_in import HOSTNAME, OPT_IN_FEATURES, OptInHomelab
 from virtual.combinations.timeline import format_timeline

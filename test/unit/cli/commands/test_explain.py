@@ -2,7 +2,6 @@ from datetime import timedelta
 
 import pytest
 
-from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_autoscaler.cli.commands.explain import format_explanation
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
@@ -27,7 +26,7 @@ def deadline_lines(snapshot, settings):
 def test_explain_shows_drain_deadline_and_its_source(make, settings, own, expected):
     claim = make.claim(phase="ready", committed=True, deleting=True, spec=own)
     record = ShutdownRecord().started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), None)
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: record.serialize()}})
     lines = deadline_lines(make.snapshot(claim, slot=slot, node=make.node()), settings)
     assert lines == [
         line.format("The drain times out, and the machine stays on while pods remain (") for line in expected

@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 from rich.console import Console
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.commands.status import overview
 from homelab_autoscaler.slot.freeze import Freeze
@@ -26,9 +25,7 @@ def render_lines(renderable):
 @pytest.fixture
 def make_pool(make):
     def build(*, until=None, conditions=()):
-        annotations = (
-            {names.ANNOTATION_FREEZE: Freeze(make.at(until), make.at(0), "router").serialize()} if until else {}
-        )
+        annotations = {Freeze.annotation: Freeze(make.at(until), make.at(0), "router").serialize()} if until else {}
         metadata = {"name": "pool", "namespace": "lab", "annotations": annotations}
         return Group.from_json({"metadata": metadata, "spec": {}, "status": {"conditions": list(conditions)}})
 

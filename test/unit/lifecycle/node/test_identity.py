@@ -4,16 +4,14 @@ import json
 
 import pytest
 
-from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_autoscaler.lifecycle.node.identity import (
     IdentityChangeTracker,
     IdentityCheck,
     IdentityChecker,
-    MachineIdentity,
-    recorded_identity,
     reported_identity,
 )
+from homelab_autoscaler.slot.machine_identity import MachineIdentity
 
 UUID, OTHER_UUID = "4C4C4544-0042-3510-8052-B4C04F5A3132", "11223344-5566-7788-99aa-bbccddeeff00"
 BYTE_SWAPPED_UUID = "44454C4C-4200-1035-8052-B4C04F5A3132"
@@ -31,7 +29,7 @@ def slot(make_slot):
     def make(name, uuid=None, machine=None):
         annotations = {}
         if uuid is not None:
-            annotations[names.ANNOTATION_MACHINE_IDENTITY] = reported_identity(node("any", uuid, machine)).serialize()
+            annotations[MachineIdentity.annotation] = reported_identity(node("any", uuid, machine)).serialize()
         return make_slot(name, kubernetesNodeName=f"node-{name}", annotations=annotations)
 
     return make
@@ -81,17 +79,16 @@ def test_placeholder_values_give_empty_identity(placeholder):
     assert reported_identity(node("a", placeholder)).pair == ""
 
 
-@pytest.mark.parametrize("text", ["", "{", "[]", "7", "null", '{"systemUUID": 7}', '{"systemUUID": ["a"]}', "\x00"])
+@pytest.mark.parametrize("text", ["", "{", "[]", "7", "null", '{"systemUuid": 7}', '{"systemUuid": ["a"]}', "\x00"])
 def test_invalid_annotation_gives_empty_identity(make_slot, text):
-    assert recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE_IDENTITY: text})) == MachineIdentity()
+    assert MachineIdentity.read(make_slot("a", annotations={MachineIdentity.annotation: text})) == MachineIdentity()
 
 
 def test_identity_round_trips_through_annotation(make_slot):
     reported = reported_identity(node("a"))
-    assert json.loads(reported.serialize()).keys() == {"systemUUID", "machineID"}
+    assert json.loads(reported.serialize()).keys() == {"systemUuid", "machineId"}
     assert (
-        recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE_IDENTITY: reported.serialize()}))
-        == reported
+        MachineIdentity.read(make_slot("a", annotations={MachineIdentity.annotation: reported.serialize()})) == reported
     )
 
 
@@ -294,6 +291,6 @@ def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
 
 
 def test_manually_written_record_is_normalized(make_slot):
-    text = json.dumps({"systemUUID": UUID, "machineID": MACHINE_ID.upper()})
-    found = recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE_IDENTITY: text}))
+    text = json.dumps({"systemUuid": UUID, "machineId": MACHINE_ID.upper()})
+    found = MachineIdentity.read(make_slot("a", annotations={MachineIdentity.annotation: text}))
     assert found == MachineIdentity("44454c4c420010358052b4c04f5a3132", MACHINE_ID)

@@ -8,6 +8,7 @@ import pytest
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_autoscaler.lifecycle.startup.in_progress import NamespacedName, StartupRequest, StartupsInProgress
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 JOB = "worker-02-0a-startup"
 LONG_AGO = -3600
@@ -144,12 +145,12 @@ def test_boot_spacing_uses_slot_annotation_when_claim_and_job_are_gone(
     make, settings, make_other_slot, cancelled, expected
 ):
     pending_shutdown = {
-        "claim": "gone",
-        "since": timestamp(make, -20),
-        "paidAt": timestamp(make, -5),
-        **({"void": True} if cancelled else {}),
+        "claimUid": "gone",
+        "pendingSince": timestamp(make, -20),
+        "completedAt": timestamp(make, -5),
+        **({"cancelled": True} if cancelled else {}),
     }
-    slot = make_other_slot(annotations={names.ANNOTATION_PENDING_SHUTDOWN: json.dumps(pending_shutdown)})
+    slot = make_other_slot(annotations={PendingShutdown.annotation: json.dumps(pending_shutdown)})
     found = wait_reason(make, settings, FakeClusterView(slot), spacing=timedelta(minutes=1))
     assert (found[0] if found else None) == expected
 

@@ -5,13 +5,14 @@ import json
 import pytest
 from harness.builders import Builders, timestamp_at
 
-from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.lifecycle.startup.reuse import (
     find_reusable_startup,
     has_predecessor_job,
     running_predecessor_job,
 )
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 make = Builders()
 JOB = "worker-01-startup-1"
@@ -73,9 +74,9 @@ CASES = {
         0,
     ),
     "later shutdown Job": ({"jobs": [startup_job(), make.job("shutdown", "Complete", created=1)]}, None),
-    "later shutdown began": ({"slot": slot(names.ANNOTATION_SHUTDOWN_RECORD, releases=[timestamp_at(1)])}, None),
+    "later shutdown began": ({"slot": slot(ShutdownRecord.annotation, recentStartTimes=[timestamp_at(1)])}, None),
     "later shutdown succeeded": (
-        {"slot": slot(names.ANNOTATION_PENDING_SHUTDOWN, since=timestamp_at(0), paidAt=timestamp_at(1))},
+        {"slot": slot(PendingShutdown.annotation, pendingSince=timestamp_at(0), completedAt=timestamp_at(1))},
         None,
     ),
     "other claim failed later": (

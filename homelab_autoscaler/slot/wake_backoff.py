@@ -1,0 +1,63 @@
+"""The record of the boots that pods have wasted. `demand/backoff.py` has the rules that change it."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import TYPE_CHECKING, Annotated, Final, TypeAlias
+
+from pydantic import Field
+
+from homelab_api import names
+from homelab_autoscaler.slot.record import Count, RecordWithDefaults, Text, Time
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+TEMPLATE_KEY: Final = re.compile(r"\A[-a-z0-9]{1,63}/(\*|[0-9a-f]{1,16})\Z")
+_TemplateKey: TypeAlias = Annotated[str, Field(pattern=TEMPLATE_KEY)]
+
+
+class WakeOutcome(StrEnum):
+    """What became of the pods of one template after a machine was woken for them. Later members take precedence."""
+
+    UNUSED = "Unused"
+    """No pod has started on the machine, for example because the pod was deleted or scheduled elsewhere."""
+    UNSCHEDULABLE = "Unschedulable"
+    """The scheduler rejected the machine."""
+    RAN = "Ran"
+    """A pod was running."""
+    FAILED = "Failed"
+    """A pod failed or kept restarting."""
+    SUCCEEDED = "Succeeded"
+    """A pod completed."""
+
+
+@dataclass(frozen=True)
+class TemplateBackoff:
+    """An entry of `WakeBackoff.backoffs`."""
+
+    failures: Count
+    """The number of wasted boots in a row. It is kept after `until`, so that the next delay is longer."""
+    until: Time
+    """The machine is not woken for these pods before this time."""
+
+
+@dataclass(frozen=True)
+class WakeBackoff(RecordWithDefaults):
+    """The pods that woke the machine and then failed or did not run. Remove it to end their backoff."""
+
+    annotation = f"{names.GROUP}/wake-backoff"
+    operator_only = True
+
+    claim_uid: Text = ""
+    """The claim that `outcomes` belongs to."""
+    outcomes: dict[_TemplateKey, WakeOutcome] = field(default_factory=dict)
+    """What has become of the pods so far, by `<namespace>/<digest of the pod template>`."""
+    backoffs: dict[_TemplateKey, TemplateBackoff] = field(default_factory=dict)
+    """The delays, by the same key, or by `<namespace>/*` for a whole namespace."""
+
+    def active(self, now: datetime) -> dict[str, TemplateBackoff]:
+        """Return the backoffs that delay a boot now."""
+        return {key: entry for key, entry in self.backoffs.items() if now < entry.until}
