@@ -12,9 +12,9 @@ from virtual.metrics import MetricsProbe
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.names import ANNOTATION_FREEZE
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
 TYPO = {**REPLACE_INLINE, "name": "harbour"}
@@ -244,7 +244,7 @@ def test_deleted_claim_skips_the_machine_until_the_provider_is_active_again(clus
 @pytest.mark.exhaustive
 def test_freeze_keeps_the_machine_on_when_the_provider_becomes_inactive(cluster, running):
     group = cluster.get(Group, "pool")
-    cluster.annotate(group, {ANNOTATION_FREEZE: format_time(cluster.time.now() + timedelta(minutes=10))})
+    cluster.annotate(group, {Freeze.annotation: format_time(cluster.time.now() + timedelta(minutes=10))})
     running.report(active=False)
     assert_stays_on(cluster)
     wait_until_off(cluster)
