@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
 from homelab_autoscaler.lifecycle.snapshot_readers import (
     INDEX_SLOT,
 )
+from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
 from homelab_autoscaler.runtime import Request
-from homelab_autoscaler.runtime.controller.predicate import changed
+from homelab_autoscaler.runtime.controller.predicate import any_of, changed
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.power_cut import find_power_cut
@@ -28,6 +30,16 @@ freeze_or_power_cut_changed = changed(
     lambda group: find_power_cut(group) and group.status.conditions,  # They show when a freeze stops blocking shedding.
 )
 """Drops updates of a Group that affect neither its freeze nor its power cut."""
+_WAIT_CONDITIONS: Final = (GroupCondition.FROZEN, GroupCondition.MASS_FAILURE)
+"""Nothing else signals that a freeze has expired, or that the other machines are back after a mass failure."""
+pool_changed = any_of(
+    freeze_or_power_cut_changed,
+    changed(
+        lambda group: (group.spec, group.deleting, group.status.manager_outages),
+        lambda group: [entry for entry in group.status.conditions if entry.type in _WAIT_CONDITIONS],
+    ),
+)
+"""Drops updates of a Group that no decision about its slots depends on. Its counters change with every boot."""
 
 
 class EventMappers:
@@ -43,10 +55,16 @@ class EventMappers:
         """Map a slot to itself."""
         return [Request(slot.namespace, slot.name)]
 
-    def slots_with_same_device(self, slot: Node) -> list[Request]:
-        """Map a slot to the other slots that use one of its power devices, which is a configuration error."""
-        conflicts = find_device_conflicts(slot, self._cached.slots_for_device)
-        return [Request(conflict.other.namespace, conflict.other.name) for conflict in conflicts]
+    def conflicting_slots(self, slot: Node) -> list[Request]:
+        """Map a slot to the slots with the same node name or power device, which is a configuration error."""
+        others = [conflict.other for conflict in find_device_conflicts(slot, self._cached.slots_for_device)]
+        others += self._cached.slots_for_node(slot.spec.kubernetes_node_name)
+        return [Request(other.namespace, other.name) for other in others if other.uid != slot.uid]
+
+    def slots_on_same_circuit(self, slot: Node) -> list[Request]:
+        """Map a slot to the slots on its electrical circuit, which share one boot limit."""
+        others = (other for name in circuit_of_slot(slot) for other in self._cached.slots.by_index(INDEX_CIRCUIT, name))
+        return [Request(other.namespace, other.name) for other in others]
 
     def slot_of_claim(self, claim: NodeClaim) -> list[Request]:
         """Map a claim to its slot."""

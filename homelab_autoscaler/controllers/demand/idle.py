@@ -16,6 +16,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import is_released_as_unneeded
+from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, needed_by, plan_releases
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
@@ -214,7 +215,8 @@ def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) 
     reconciler = IdleReconciler(deps, workloads)
     builder = ControllerBuilder(manager, "idle").watches(CoreNode, requests, in_informer_thread=True)
     for kind in (Group, Node, NodeClaim, NodeReclaim):
-        builder.watches(kind, requests, namespace=deps.options.namespace, in_informer_thread=True)
+        predicate = pool_changed if kind is Group else None
+        builder.watches(kind, requests, predicate, namespace=deps.options.namespace, in_informer_thread=True)
     controller = builder.complete(reconciler)
 
     def on_change(obj: KubeObject | None) -> None:

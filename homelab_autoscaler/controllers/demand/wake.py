@@ -18,6 +18,7 @@ from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason,
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.controllers.group import write_group_status
+from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
@@ -35,6 +36,7 @@ from homelab_autoscaler.runtime import (
     Request,
     Result,
 )
+from homelab_autoscaler.runtime.controller.predicate import any_of, changed
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 if TYPE_CHECKING:
@@ -53,6 +55,7 @@ _NOT_READY_EVENT_SECONDS: Final = 3600.0
 _MAX_EVENTS_PER_BATCH: Final = 10
 """Keeps a flood of pending pods from filling the event queue, which all controllers share."""
 _WATCHING: Final = new_condition(GroupCondition.WAKE_ON_DEMAND_READY, True, "Watching")
+_own_status_changed = changed(lambda group: (group.status.wake_on_demand, group.status.conditions))
 
 
 class _PodEvent(NamedTuple):
@@ -259,6 +262,7 @@ def setup(
     builder = ControllerBuilder(manager, "wake").watches(CoreNode, requests, in_informer_thread=True)
     for kind in POOL_KINDS:
         namespace = deps.options.schedule_namespace if kind is ScheduledMachine else deps.options.namespace
-        builder.watches(kind, requests, namespace=namespace, in_informer_thread=True)
+        predicate = any_of(pool_changed, _own_status_changed) if kind is Group else None
+        builder.watches(kind, requests, predicate, namespace=namespace, in_informer_thread=True)
     controller = builder.complete(deps.denial_reporter.wrap(reconciler, "wake", lambda _: GLOBAL_KEY))
     intent.workloads.subscribe(on_workload_change)

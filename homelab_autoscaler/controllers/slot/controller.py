@@ -18,7 +18,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeObjects, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
-from homelab_autoscaler.controllers.mappers import EventMappers
+from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
     cleanup,
     finalizer,
@@ -41,6 +41,7 @@ from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
+from homelab_autoscaler.runtime.controller.predicate import changed
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -230,17 +231,20 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
     """Register the slot controller with the manager. Return the function that requests a reconcile."""
     identities = IdentityChangeTracker(deps.snapshots.identity_checker, deps.cached.slots_for_node)
     mappers, namespace = EventMappers(deps.cached), deps.options.namespace
+    circuit_changed = changed(lambda slot: slot.spec.circuit)
     controller = (
         ControllerBuilder(manager, "slot")
         .for_(Node, namespace=namespace)
-        .watches(Node, mappers.slots_with_same_device, namespace=namespace, in_informer_thread=True)
+        .watches(Node, mappers.conflicting_slots, namespace=namespace, in_informer_thread=True)
+        .watches(Node, mappers.slots_on_same_circuit, circuit_changed, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.slot_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, partial(mappers.slots_affected_by_node, identities), in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(ScheduledMachine, mappers.slot_of_schedule, namespace=deps.options.schedule_namespace)
-        .watches(Group, mappers.slots_of_group, namespace=namespace)
+        # A dry run also predicts the order of maintenance wakes, which depends on which other machines are on.
+        .watches(Group, mappers.slots_of_group, None if deps.options.dry_run else pool_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.denial_reporter.wrap(SlotReconciler(deps, monitor), "slot", slot_denial_key))
     )

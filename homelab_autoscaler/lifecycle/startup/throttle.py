@@ -124,21 +124,19 @@ class StartupThrottle:
         return StartupsInProgress(source, snapshot.now, self._settings).check(request)
 
     def slots_to_requeue(self, claim: NodeClaim) -> list[Request]:
-        """Return the longest-waiting slots on the claim's circuit, which this claim's change may unblock."""
+        """Return the longest-waiting slots on the claim's circuit and in its pool, which its change may unblock."""
         is_still_starting = claim.is_starting_up and not awaits_startup_retry(claim)
-        if not self._queue or is_still_starting:
-            return []  # No startup is waiting, or this claim has not made room for one.
         slot = self._cached.slots.get(claim.slot_name, claim.namespace)
-        circuit = slot.spec.circuit if slot is not None else None
-        if circuit is None:
-            return []
+        if not self._queue or is_still_starting or slot is None:
+            return []  # No startup is waiting, or this claim has not made room for one.
         with self._lock:
-            requests = [entry.request for entry in self._queue.values()]
+            requests = sorted((entry.request for entry in self._queue.values()), key=_queue_order)
         # The claim's own entry may still be in the queue, and must not take the place of a startup that waits.
-        waiting = [
-            request for request in requests if request.circuit == circuit.name and request.claim_uid != claim.uid
-        ]
-        return [Request(*request.slot) for request in sorted(waiting, key=_queue_order)[: circuit.max_booting]]
+        waiting = [request for request in requests if request.claim_uid != claim.uid]
+        first = [request for request in waiting if request.spacing and request.pool == (slot.namespace, slot.group)][:1]
+        if (circuit := slot.spec.circuit) is not None:
+            first += [request for request in waiting if request.circuit == circuit.name][: circuit.max_booting]
+        return [Request(*request.slot) for request in first]
 
     def limit_mismatch_conditions(self, slot: Node) -> list[Condition]:
         """Return a condition if the slots on this slot's circuit have different `maxBooting` values."""

@@ -13,7 +13,11 @@ from virtual.cluster import NAMESPACE
 from virtual.operator import OperatorKilled
 
 from homelab_api.core import Job
+from homelab_api.names import ANNOTATION_LOCK, ANNOTATION_LOCK_OWNER
 from homelab_api.v2alpha1 import Call, ClaimCondition, Node, SlotCondition
+from homelab_autoscaler.lifecycle.guards.base import GuardInput
+from homelab_autoscaler.lifecycle.guards.table import all_blockers
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -162,6 +166,21 @@ def test_older_claim_blocked_by_lock_does_not_block_circuit(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
 
 
+def test_evaluating_the_guards_does_not_queue_a_startup(cluster):
+    add_machines(cluster, names=("a", "b", "c"), boot_seconds=3)
+    cluster.claim_and_wait_until_ready("c")  # The first startup fills the queue with all claims that exist then.
+    cluster.annotate(cluster.slot("a"), {ANNOTATION_LOCK: "scale-up", ANNOTATION_LOCK_OWNER: "another-tool"})
+    older = cluster.create_claim("a")
+    cluster.run(2)
+    deps = cluster.operator.dependencies
+    snapshot = deps.snapshots.read(NAMESPACE, "a")
+    inputs = GuardInput(Operation.START_NODE, snapshot, cluster.settings, deps.operator, older.uid)
+    assert [blocked.condition_type for blocked in all_blockers(inputs)] == [SlotCondition.LOCKED]
+    cluster.create_claim("b")
+    cluster.run(2)
+    assert cluster.commands("b") == ["on"]
+
+
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-176")
 def test_deleting_queued_claim_lets_next_claim_start(cluster):
@@ -183,7 +202,7 @@ def test_smallest_circuit_limit_applies_and_mismatch_is_reported(cluster):
     assert "1 and 3" in condition.message
     change = MergePatch({"spec": {"circuit": {"maxBooting": 3}}})
     cluster.client.patch(Node, "c", NAMESPACE, change)
-    cluster.run(cluster.settings.idle_resync + 5)
+    cluster.run(1)
     assert cluster.condition(cluster.slot("a"), SlotCondition.CIRCUIT_LIMITS_DIFFER) is None
 
 
