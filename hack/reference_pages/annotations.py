@@ -62,6 +62,8 @@ def _keys_section(title: str, module: object, source: str) -> str:
 def _record_section(record: type[Record]) -> str:
     noun = {Node: "slot", NodeClaim: "claim"}.get(record.kind, record.kind.resource.kind)
     facts = [f"`{record.annotation}`, on a {noun}.", inspect.getdoc(record.if_unreadable) or ""]
+    if record.repaired:
+        facts.append("The operator replaces or removes such a value.")
     if record.operator_only:
         facts.append("Only the operator can set or change it.")
     heading = f"### {record.annotation.partition('/')[2]}"

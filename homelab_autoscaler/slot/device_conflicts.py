@@ -36,6 +36,7 @@ class PowerDevices(RecordWithDefaults):
 
     annotation = f"{names.GROUP}/power-devices"
     operator_only = True
+    repaired = True
 
     digests: tuple[Text, ...] = ()
     """A hash of each device's address and the slot's UID."""
@@ -57,6 +58,7 @@ class SharedDevices(RecordWithDefaults):
 
     annotation = f"{names.GROUP}/shared-devices"
     operator_only = True
+    repaired = True
 
     devices: tuple[SharedDevice, ...] = ()
     """One entry for each device and other slot."""

@@ -15,6 +15,7 @@ class MaintenanceRecord(Record):
 
     annotation = f"{names.GROUP}/maintenance-record"
     operator_only = True
+    repaired = True
 
     off_since: Time
     """When the machine last left the cluster. For a machine that never ran, the creation of its slot."""

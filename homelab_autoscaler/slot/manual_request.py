@@ -14,6 +14,7 @@ class ManualRequest(Record):
 
     annotation = f"{names.GROUP}/manual-request"
     operator_only = True
+    repaired = True
 
     claim_uid: Text
     """The user's claim, or the claim that has replaced it."""

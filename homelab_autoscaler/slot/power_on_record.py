@@ -36,6 +36,7 @@ class PowerOnRecord(Record):
 
     annotation = f"{names.GROUP}/power-on-record"
     operator_only = True
+    repaired = True
     strict = True
 
     state: PowerOnState

@@ -26,6 +26,7 @@ class PowerTest(Record):
     """Set by `homelab-autoscaler power test` while it runs. The operator restores the machine's state afterwards."""
 
     annotation = f"{names.GROUP}/power-test"
+    repaired = True
 
     until: Time
     """When the test ends."""

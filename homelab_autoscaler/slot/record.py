@@ -63,6 +63,8 @@ class Record:
     """Whether an admission policy lets only the operator set or change it on a slot. Users can still remove it."""
     strict: ClassVar[bool] = False
     """Whether an invalid optional field also makes the record unreadable."""
+    repaired: ClassVar[bool] = False
+    """Whether a controller overwrites an invalid value and records an event. Otherwise a condition reports it."""
     max_length: ClassVar[int] = annotation_values.MAX_JSON_LENGTH
 
     @classmethod

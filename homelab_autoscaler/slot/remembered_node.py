@@ -108,6 +108,7 @@ class RememberedNode(Record):
 
     annotation = f"{names.GROUP}/remembered-node"
     operator_only = True
+    repaired = True
     strict = True
     max_length = MAX_RECORD_BYTES
 

@@ -18,6 +18,7 @@ class ShedClaim(Record):
 
     annotation = f"{names.GROUP}/shed-claim"
     operator_only = True
+    repaired = True
 
     claim_uid: Annotated[Name, Field(min_length=1)]
     """The released claim."""

@@ -28,6 +28,7 @@ class ShutdownRecord(RecordWithDefaults):
 
     annotation = f"{names.GROUP}/shutdown-record"
     operator_only = True
+    repaired = True
     strict = True
 
     recent_start_times: tuple[Time, ...] = ()
@@ -65,7 +66,7 @@ class ShutdownRecord(RecordWithDefaults):
 
     @classmethod
     def if_unreadable(cls) -> Self:
-        """An unreadable value counts as empty until the operator has rebuilt it from the slot's Jobs."""
+        """An unreadable value counts as empty until it is rebuilt from the slot's Jobs."""
         return cls()
 
     def started(self, at: datetime, window: timedelta, job_name: str, claim_uid: str) -> ShutdownRecord:

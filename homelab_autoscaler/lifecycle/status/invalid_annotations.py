@@ -1,7 +1,6 @@
 """Reports invalid annotations on a slot and its related objects that the operator neither repairs nor removes.
 
-The reader of each annotation already falls back to a safe value. This module makes that visible. The annotations that
-the operator rewrites are in `annotation_repair.py`.
+The reader of each annotation already falls back to a safe value. This module makes that visible.
 """
 
 from __future__ import annotations
@@ -71,10 +70,13 @@ def _problems(noun: str, obj: KubeObject) -> Iterator[str]:
     on_template = template_annotations(obj) if isinstance(obj, Job) else {}
     for key, text in (*obj.metadata.annotations.items(), *on_template.items()):
         is_too_long = len(text) > annotation_values.MAX_JSON_LENGTH and key.startswith(_OWN_PREFIXES)
-        record_type = record_types().get(key)
-        is_invalid_record = record_type and isinstance(obj, record_type.kind) and not record_type.is_valid(text)
-        if is_too_long or is_invalid_record or (key in checks and not checks[key](obj, text)):
+        if is_too_long or _is_invalid_record(obj, key, text) or (key in checks and not checks[key](obj, text)):
             yield _describe(key, noun, obj, text)
+
+
+def _is_invalid_record(obj: KubeObject, key: str, text: str) -> bool:
+    record = record_types().get(key)
+    return record is not None and isinstance(obj, record.kind) and not record.repaired and not record.is_valid(text)
 
 
 def _abandon_problem(snapshot: SlotSnapshot) -> str:

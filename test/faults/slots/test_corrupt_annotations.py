@@ -156,6 +156,18 @@ def test_abandon_annotation_without_uid_is_ignored_and_reports_expected_value(cl
     assert cluster.condition(cluster.slot(), SlotCondition.ANNOTATION_UNREADABLE) is None
 
 
+@pytest.mark.requirement("FAULT-101")
+def test_each_repaired_record_is_overwritten_and_reported_once(cluster):
+    cluster.add_machine()
+    cluster.run(5)
+    keys = [key for key, record_type in record_types().items() if record_type.repaired]
+    cluster.annotate(cluster.slot(), dict.fromkeys(keys, "nonsense"))
+    cluster.run(60)
+    assert "nonsense" not in cluster.slot().metadata.annotations.values()
+    assert {key: len(unreadable_events(cluster, key)) for key in keys} == dict.fromkeys(keys, 1)
+    assert cluster.commands() == []
+
+
 def hostile_annotations(text):
     """Return every annotation of the operator that a user may set on any object, with a shared size of 200 KB."""
     excluded = {*operator_only_annotations(), names.ANNOTATION_FAKE_NODE_REASON}  # The last key is never stored.

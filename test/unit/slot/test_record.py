@@ -45,6 +45,11 @@ def test_stored_value_is_valid_and_is_written_back_unchanged(name):
     assert RECORDS[name].parse(text).serialize() == text
 
 
+@every_record
+def test_value_that_is_not_an_object_is_unreadable(record_type):
+    assert record_type.parse("[]") is None
+
+
 @pytest.mark.parametrize("name", EXAMPLES)
 def test_unknown_key_is_ignored(name):
     text = json.dumps({**EXAMPLES[name], "fromNewerVersion": 1})
@@ -81,7 +86,7 @@ def test_value_of_another_type_or_format_is_not_converted(name, key, value):
     assert not RECORDS[name].is_valid(json.dumps({**EXAMPLES[name], key: value}))
 
 
-@every_record
+@pytest.mark.parametrize("record_type", [entry for entry in RECORDS.values() if not entry.repaired])
 @pytest.mark.parametrize("text", ["?", "[]"])
 def test_unreadable_record_is_reported_only_on_its_kind(make, record_type, text):
     annotations = {record_type.annotation: text}
