@@ -11,7 +11,6 @@ from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, events
-from homelab_autoscaler.lifecycle.jobs import tampering
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
@@ -60,13 +59,6 @@ def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot)
     except (ConflictError, NotFoundError):
         return CONTINUE  # The node's watch event triggers another reconcile.
     return StepResult(deps.after_retry_interval(snapshot.now)) if error else CONTINUE
-
-
-def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Delete Jobs that a user or another controller has suspended or unsuspended."""
-    if snapshot.is_reclaimed:
-        return CONTINUE  # The reclaim controller deletes all Jobs of the slot.
-    return stop_and_requeue(deps, snapshot) if tampering.delete_tampered_jobs(deps, snapshot) else CONTINUE
 
 
 def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

@@ -27,7 +27,6 @@ from homelab_autoscaler.controllers.slot import (
     operations,
     pending_shutdown,
     power_on,
-    progress,
     status,
     takeover,
 )
@@ -35,6 +34,7 @@ from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.guards.base import Alternative
+from homelab_autoscaler.lifecycle.jobs.tampering import delete_tampered_jobs
 from homelab_autoscaler.lifecycle.jobs.watch import resolve_stopped_job
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
@@ -109,7 +109,7 @@ STAGES: Final = (
             pending_shutdown.sync,
             next_claim.record_requests,
             cleanup.finish_missed_return,  # Starts the grace period that delays the shutdown of a returned machine.
-            cleanup.delete_tampered_jobs,  # Before `resume_suspended_jobs`, which would resume such a Job.
+            delete_tampered_jobs,  # Before `resume_suspended_jobs`, which would resume such a Job.
             power_on.record_power_on,  # Reads the startup Job's pod, which the next step may delete.
             operations.watch_unsuspended_job,
             cleanup.record_shared_devices,
@@ -146,7 +146,7 @@ STAGES: Final = (
             # The steps below run only if no operation is due.
             operations.record_missing_shutdown_job,
             cleanup.abort_obsolete_drain,  # The next step stops for the new claim, which needs the drain's lock.
-            progress.follow_operation,
+            operations.follow_operation,
             # The steps below run only if no operation is in progress either.
             cleanup.clear_stale_lock,
             cleanup.record_machine_identity,

@@ -43,6 +43,8 @@ def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     A startup Job or leave Job is reported in a warning event. For a shutdown Job, the shutdown is ended with an unknown
     result. If no shutdown is waiting for its end to be recorded, the Job is deleted without a report.
     """
+    if snapshot.is_reclaimed:
+        return False  # The reclaim controller deletes all Jobs of the slot.
     found = False
     for job in snapshot.jobs:
         tampering = None if job.deleting else _detect_tampering(job)

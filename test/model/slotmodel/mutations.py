@@ -16,7 +16,6 @@ from homelab_autoscaler.claim.availability import ObstacleKind
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.controllers.claim import active as active_claim
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
-from homelab_autoscaler.controllers.slot import cleanup as slot_cleanup
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.slot import dry_run, operations, pending_shutdown
 from homelab_autoscaler.lifecycle import annotation_repair, fsm, monitor, pause, snapshot
@@ -24,7 +23,7 @@ from homelab_autoscaler.lifecycle.guards import common as common_guards
 from homelab_autoscaler.lifecycle.guards import shutdown as shutdown_guards
 from homelab_autoscaler.lifecycle.guards import table as guard_table
 from homelab_autoscaler.lifecycle.jobs import client as jobs
-from homelab_autoscaler.lifecycle.jobs import unsuspend, watch
+from homelab_autoscaler.lifecycle.jobs import tampering, unsuspend, watch
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
@@ -531,7 +530,7 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "Jobs that were tampered with are deleted": Mutation(
-        _remove_step(slot_cleanup.delete_tampered_jobs),
+        _remove_step(tampering.delete_tampered_jobs),
         UNWANTED,
         intents=0,
         faults=0,
