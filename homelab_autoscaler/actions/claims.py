@@ -10,21 +10,11 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import (
-    ClaimCondition,
-    Node,
-    NodeClaim,
-    Reason,
-    SlotPhase,
-)
+from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, ClosedWindowError, NotClaimedError
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
-from homelab_autoscaler.actions.lookup import (
-    find_closed_schedule,
-    get_max_provision_time,
-    unreconciled_slots_warning,
-)
+from homelab_autoscaler.actions.lookup import find_closed_schedule, get_max_provision_time, unreconciled_slots_warning
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard_request
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
@@ -33,7 +23,7 @@ from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.demand.idle import NEEDED_BY_PODS
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
-from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, get_or_none
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.times import format_time_span
@@ -205,10 +195,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
 
 def find_slot(client: Client, target: NodeClaim | Node) -> Node | None:
     """Read the slot again, or read the claim's slot. Return None if the slot does not exist."""
-    try:
-        return client.get(Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
-    except NotFoundError:
-        return None  # A claim can outlive its slot.
+    return get_or_none(client, Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
 
 
 def _delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:

@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
-from homelab_autoscaler.runtime import ApiError, KindNotServedError, NotFoundError
+from homelab_autoscaler.runtime import ApiError, KindNotServedError, get_or_none
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule, SlotSchedules
 from homelab_autoscaler.slot.takeover import MOVE_HINT
@@ -26,10 +26,7 @@ if TYPE_CHECKING:
 
 def find_pool(client: Client, slot: Node) -> Group | None:
     """Return the slot's Group, or None if it has none or the Group does not exist."""
-    try:
-        return client.get(Group, slot.group, slot.namespace) if slot.group else None
-    except NotFoundError:
-        return None
+    return get_or_none(client, Group, slot.group, slot.namespace)
 
 
 def get_max_provision_time(client: Client, slot: Node) -> timedelta | None:

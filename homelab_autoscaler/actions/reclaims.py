@@ -6,22 +6,13 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine, enabled_patch
 from homelab_api.meta import ObjectMeta
-from homelab_api.v2alpha1 import (
-    Node,
-    NodeReclaim,
-    NodeReclaimSpec,
-    ReclaimSource,
-    SlotRef,
-)
+from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
-from homelab_autoscaler.actions.lookup import (
-    list_slot_schedules,
-    unreconciled_slots_warning,
-)
+from homelab_autoscaler.actions.lookup import list_slot_schedules, unreconciled_slots_warning
 from homelab_autoscaler.actions.pods import node_client
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS, field_disabled_by_reclaim
-from homelab_autoscaler.runtime import AlreadyExistsError, Client, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import AlreadyExistsError, Client, MergePatch, NotFoundError, get_or_none
 
 
 def reclaim(actor: Actor, target: Node | ScheduledMachine, reason: str = "") -> Outcome:
@@ -58,10 +49,7 @@ def return_machine(actor: Actor, target: Node | ScheduledMachine, *, keep_disabl
 
 def find_reclaim(client: Client, slot: Node) -> NodeReclaim | None:
     """Return the slot's NodeReclaim, or None."""
-    try:
-        return client.get(NodeReclaim, slot.name, slot.namespace)
-    except NotFoundError:
-        return None
+    return get_or_none(client, NodeReclaim, slot.name, slot.namespace)
 
 
 def _reclaim_slot(client: Client, slot: Node, reason: str) -> None:

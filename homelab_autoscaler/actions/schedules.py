@@ -9,22 +9,10 @@ from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import parse_duration
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
-from homelab_autoscaler.runtime import ConflictError, MergePatch
+from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.schedule.evaluation import current_calendar
-from homelab_autoscaler.schedule.parser import (
-    Blocks,
-    format_override,
-    parse_override,
-    parse_schedule,
-    validate_spec,
-)
-from homelab_autoscaler.schedule.window import (
-    SEARCH_HORIZON,
-    Calendar,
-    ScheduleOverride,
-    is_window_open,
-    next_change,
-)
+from homelab_autoscaler.schedule.parser import Blocks, format_override, parse_override, parse_schedule, validate_spec
+from homelab_autoscaler.schedule.window import SEARCH_HORIZON, Calendar, ScheduleOverride, is_window_open, next_change
 from homelab_autoscaler.util.time_zones import to_utc_second
 from homelab_autoscaler.views.times import format_local_time
 
@@ -120,9 +108,8 @@ def _apply_override(
         if new_override is None and ANNOTATION_OVERRIDE not in annotations:
             return machine
         text = None if new_override is None else format_override(new_override)
-        metadata = {"resourceVersion": machine.metadata.resource_version, "annotations": {ANNOTATION_OVERRIDE: text}}
         try:
-            return client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
+            return patch_metadata(client, machine, {"annotations": {ANNOTATION_OVERRIDE: text}})
         except ConflictError:
             uid, machine = machine.uid, client.get(ScheduledMachine, machine.name, machine.namespace)
             if (machine.uid, parse_override(machine.metadata.annotations)) != (uid, parse_override(annotations)):

@@ -24,10 +24,10 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.meta import KubeObject, ObjectMeta, format_duration
+from homelab_api.meta import ObjectMeta, format_duration
 from homelab_api.v2alpha1 import (
     MAX_DRAIN_TIMEOUT,
     ClaimPhase,
@@ -44,6 +44,7 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import claim_labels, claim_name, next_claim_name
 from homelab_autoscaler.claim.sources import MANUAL
 from homelab_autoscaler.claim.transitions import can_hand_over, can_hand_over_to_user
+from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
@@ -66,7 +67,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.settings import Settings
 
-T = TypeVar("T", bound=KubeObject)
 
 _LAST_CLAIM_POLL_INTERVAL: Final = 0.05
 """Seconds between reads of a slot while waiting for its `status.lastClaim` to be updated."""
@@ -140,7 +140,7 @@ class ClaimFactory:
         settings: Settings,
         get_group: Callable[[str, str], Group | None] | None = None,
     ) -> None:
-        self._get_group = get_group or partial(self._get, Group)
+        self._get_group = get_group or partial(get_or_none, store, Group)
         self._store = store
         self._clock = clock
         self._settings = settings
@@ -218,7 +218,7 @@ class ClaimFactory:
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            holder = self._get(NodeClaim, _name_for(slot, request), slot.namespace)
+            holder = get_or_none(self._store, NodeClaim, _name_for(slot, request), slot.namespace)
             raise self._name_conflict_error(slot, holder) from None
 
     def verify(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
@@ -334,7 +334,7 @@ class ClaimFactory:
                 failure = error
             else:
                 return True
-            current = self._get(NodeClaim, claim.name, claim.namespace)
+            current = get_or_none(self._store, NodeClaim, claim.name, claim.namespace)
         # The last try may have taken effect although it returned an error.
         if current is None or current.uid != claim.uid or _is_release_done(current, drain_timeout):
             return True
@@ -371,19 +371,12 @@ class ClaimFactory:
         return self._store.patch(NodeClaim, claim.name, claim.namespace, MergePatch({**body, "metadata": metadata}))
 
     def _refresh_slot(self, slot: Node) -> Node:
-        try:
-            fresh = self._store.get(Node, slot.name, slot.namespace)
-        except NotFoundError:
-            raise SlotGoneError(f'slot "{slot.name}" was deleted') from None
+        fresh = get_or_none(self._store, Node, slot.name, slot.namespace)
+        if fresh is None:
+            raise SlotGoneError(f'slot "{slot.name}" was deleted')
         if fresh.uid != slot.uid:
             raise SlotGoneError(f'slot "{slot.name}" was deleted and created again')
         return fresh
-
-    def _get(self, kind: type[T], name: str, namespace: str) -> T | None:
-        try:
-            return self._store.get(kind, name, namespace)
-        except NotFoundError:
-            return None
 
     def _create_with_retry(self, slot: Node, request: ClaimRequest) -> NodeClaim:
         """Create the claim. If the response is lost, read the claim back and compare its request ID."""
@@ -394,11 +387,12 @@ class ClaimFactory:
                 return self._store.create(claim)
             except (InternalServerError, ServerTimeoutError, TransportError) as error:
                 failure = error
-                existing = self._get(NodeClaim, claim.name, claim.namespace)
+                existing = get_or_none(self._store, NodeClaim, claim.name, claim.namespace)
             except AlreadyExistsError:
                 if failure is None:  # This is the first try, so the existing claim is not ours.
                     raise
-                existing = self._get(NodeClaim, claim.name, claim.namespace)  # An earlier try may be stored late.
+                # An earlier try may be stored late.
+                existing = get_or_none(self._store, NodeClaim, claim.name, claim.namespace)
                 if existing is None or not _has_same_request_id(existing, claim):
                     raise
             if existing is not None:
@@ -423,7 +417,7 @@ class ClaimFactory:
             slot = self._refresh_slot(slot)
             if next_claim_name(slot) != name:
                 return slot
-            holder = self._get(NodeClaim, name, slot.namespace)
+            holder = get_or_none(self._store, NodeClaim, name, slot.namespace)
             if holder is None:
                 return slot
             if holder.active or self._clock.monotonic() >= deadline:

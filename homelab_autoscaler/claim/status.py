@@ -19,7 +19,7 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.transitions import check_transition
-from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, patch_metadata, reread
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -125,8 +125,7 @@ class ClaimStatusWriter:
     def set_deadline(self, claim: NodeClaim, deadline: datetime | None) -> NodeClaim:
         """Write `spec.deadlineAt`, rounded down to a second. None removes it."""
         spec = {"deadlineAt": format_time(deadline.replace(microsecond=0)) if deadline else None}
-        patch = MergePatch({"metadata": {"resourceVersion": claim.metadata.resource_version}, "spec": spec})
-        return self._client.patch(NodeClaim, claim.name, claim.namespace, patch)
+        return patch_metadata(self._client, claim, {}, spec=spec)
 
     def extend_deadline(self, claim: NodeClaim, slot: Node, settings: Settings) -> None:
         """Keep the deadline about one boot window in the future while the boot throttle delays the startup.
@@ -212,11 +211,8 @@ class ClaimStatusWriter:
             ConflictError: Every try hit a conflict. The caller must not go on as if the claim had been reset.
         """
         for tries_left in reversed(range(_MAX_TRIES)):
-            try:
-                current = self._client.get(NodeClaim, claim.name, claim.namespace)
-            except NotFoundError:
-                return
-            if current.uid != claim.uid or current.phase is not ClaimPhase.BOOTING:
+            current = reread(self._client, claim)
+            if current is None or current.phase is not ClaimPhase.BOOTING:
                 return
             not_committed = new_condition(ClaimCondition.MACHINE_COMMITTED, False, "PowerNotRequested", message)
             has_condition = current.condition(ClaimCondition.MACHINE_COMMITTED) is not None
@@ -257,11 +253,8 @@ class ClaimStatusWriter:
 
     def revert_shutdown_attempt(self, claim: NodeClaim, job_name: str) -> None:
         """Undo a recorded shutdown attempt whose Job was deleted while it was still suspended."""
-        try:
-            current = self._client.get(NodeClaim, claim.name, claim.namespace)
-        except NotFoundError:
-            return
-        if current.uid != claim.uid or current.status.shutdown_job_name != job_name:
+        current = reread(self._client, claim)
+        if current is None or current.status.shutdown_job_name != job_name:
             return
         attempts = max(0, current.status.shutdown_attempts - 1)
         fields: JsonObject = {"shutdownAttempts": attempts, "shutdownJobName": None}

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.claim.lookup import ClaimReader
+from homelab_autoscaler.runtime.client.objects import ObjectReader
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client.patch import Patch
@@ -13,12 +14,8 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=KubeObject)
 
 
-class ClaimStore(ClaimReader, Protocol):
+class ClaimStore(ClaimReader, ObjectReader, Protocol):
     """The methods of `runtime.Client` needed to create and release claims. Reads must be uncached."""
-
-    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
-        """Read an object from the API server."""
-        ...
 
     def create(self, obj: T) -> T:
         """Create an object."""

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import typer
 
 from homelab_api.core import CoreNode, Job
-from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason, SlotCondition
 from homelab_autoscaler.actions.lookup import find_closed_schedule, get_max_provision_time
 from homelab_autoscaler.claim.availability import AvailabilityInput
@@ -33,7 +32,7 @@ from homelab_autoscaler.doctor.power_cycle import (
     startup_steps,
 )
 from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.runtime import MergePatch, get_or_none
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
 from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, PowerTest
@@ -47,7 +46,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 T = TypeVar("T")
-K = TypeVar("K", bound=KubeObject)
 _POLL_INTERVAL: Final = 1.0
 _PROGRESS_INTERVAL: Final = 30.0
 """Seconds without output after which the command prints what it waits for."""
@@ -139,7 +137,7 @@ class PowerCycleRunner:
     def _blocking_reason(self, slot_state: AvailabilityInput) -> str:
         """Return the first reason why the machine cannot be tested now, or "" if there is none."""
         now = self._clock.now()
-        group = self._get_or_none(Group, self._slot.group, self._slot.namespace)
+        group = get_or_none(self._client, Group, self._slot.group, self._slot.namespace)
         closed_schedule = find_closed_schedule(self._client, self._slot, now)
         if closed_schedule:
             return closed_schedule.message
@@ -232,7 +230,7 @@ class PowerCycleRunner:
         """
         while not (result := poll()):
             name = self._slot.name
-            if self._get_or_none(NodeReclaim, name, self._slot.namespace):
+            if get_or_none(self._client, NodeReclaim, name, self._slot.namespace):
                 raise CommandError(f"the test was aborted, because {name} was reclaimed.")
             if self._clock.now() >= self._deadline:
                 raise CommandError(f"timed out waiting until {description}. Run `homelab-autoscaler explain {name}`.")
@@ -280,15 +278,9 @@ class PowerCycleRunner:
             self._client.get(Node, name, namespace),
             claims,
             [job for job in self._client.list(Job, namespace).items if job_slot_name(job) == name],
-            self._get_or_none(CoreNode, self._slot.spec.kubernetes_node_name, namespace=None),
-            reclaimed=self._get_or_none(NodeReclaim, name, namespace) is not None,
+            get_or_none(self._client, CoreNode, self._slot.spec.kubernetes_node_name, namespace=None),
+            reclaimed=get_or_none(self._client, NodeReclaim, name, namespace) is not None,
         )
-
-    def _get_or_none(self, kind: type[K], name: str, namespace: str | None) -> K | None:
-        try:
-            return self._client.get(kind, name, namespace) if name else None
-        except NotFoundError:
-            return None
 
 
 def _current_claim(slot_state: AvailabilityInput, claim: NodeClaim) -> NodeClaim | None:

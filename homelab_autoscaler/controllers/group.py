@@ -26,7 +26,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.maintenance.conditions import invalid_spec_conditions
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.provider.template import missing_capacity_message
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, MergePatch, Request, Result
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.runtime.cache import CacheNotStartedError
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock
@@ -235,8 +235,7 @@ class GroupReconciler:
         return has_finalizer_or_lock or is_node_ready or has_drain_changes(node)
 
     def _patch_finalizers(self, group: Group, finalizers: list[str]) -> None:
-        metadata = {"resourceVersion": group.metadata.resource_version, "finalizers": finalizers or None}
-        self._deps.client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))
+        patch_metadata(self._deps.client, group, {"finalizers": finalizers or None})
 
 
 def write_group_status(deps: ControllerDependencies, group: Group, status: JsonObject) -> None:

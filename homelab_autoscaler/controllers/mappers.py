@@ -7,9 +7,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.lifecycle.power_status.probes import slot_of_probe
-from homelab_autoscaler.lifecycle.snapshot_readers import (
-    INDEX_SLOT,
-)
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
 from homelab_autoscaler.runtime import Request
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed

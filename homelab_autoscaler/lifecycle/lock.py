@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.runtime import ConflictError, JsonPatch, MergePatch, NotFoundError, PatchTestError
+from homelab_autoscaler.runtime import ConflictError, JsonPatch, NotFoundError, PatchTestError, patch_metadata
 from homelab_autoscaler.slot.lock import LockKind, SlotLock, first_seen_annotation, lease_annotation, read_lock
 
 if TYPE_CHECKING:
@@ -183,7 +183,6 @@ class SlotLocks:
         if is_held_and_fresh and not extra_annotations and finalizers is None:
             return slot
         metadata: dict[str, object] = {
-            "resourceVersion": slot.metadata.resource_version,
             # The first-seen annotation (see `record_first_seen`) of a replaced lock stays until `release`. If another
             # tool writes the same expired lock again, the operator then does not wait for it a second time.
             "annotations": {
@@ -194,7 +193,7 @@ class SlotLocks:
         }
         if finalizers is not None:
             metadata["finalizers"] = list(finalizers)
-        return self._client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
+        return patch_metadata(self._client, slot, metadata)
 
     def refresh_slot(self, slot: Node) -> Node:
         """Read the slot from the API server, to get a current resourceVersion for a write.
@@ -281,8 +280,7 @@ class SlotLocks:
         return self._clock.now() >= lock.taken_at + timedelta(seconds=min(lock.timeout, self._timeout) / 2)
 
     def _annotate(self, slot: Node, annotations: Mapping[str, str | None]) -> Node:
-        metadata = {"resourceVersion": slot.metadata.resource_version, "annotations": dict(annotations)}
-        return self._client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
+        return patch_metadata(self._client, slot, {"annotations": dict(annotations)})
 
     def _annotate_if_owner(self, slot: Node, owner: str, annotations: Mapping[str, str | None]) -> Node:
         """Write annotations if `owner` holds the lock, regardless of other changes to the slot.

@@ -11,12 +11,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
-from homelab_autoscaler.phase import (
-    find_owning_claim,
-    observed_power,
-    superseded_claims,
-    unusable_reason,
-)
+from homelab_autoscaler.phase import find_owning_claim, observed_power, superseded_claims, unusable_reason
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState

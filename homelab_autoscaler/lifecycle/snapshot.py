@@ -24,12 +24,7 @@ from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects, is_deleted_automatically
-from homelab_autoscaler.phase import (
-    ClaimInput,
-    Input,
-    Operation,
-    has_duplicate_claims,
-)
+from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord

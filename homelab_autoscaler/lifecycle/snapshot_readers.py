@@ -7,11 +7,10 @@ readers return the same type, so the same decision logic runs on both.
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
@@ -19,7 +18,7 @@ from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTrac
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.phase import find_owning_claim, observed_power
-from homelab_autoscaler.runtime import KindNotServedError, NotFoundError
+from homelab_autoscaler.runtime import KindNotServedError, get_or_none
 from homelab_autoscaler.slot.job_identity import job_slot_name
 
 if TYPE_CHECKING:
@@ -28,7 +27,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
     from homelab_autoscaler.runtime import Cache, Client, Clock
 
-T = TypeVar("T", bound=KubeObject)
 
 INDEX_SLOT: Final = "slot"
 """Index of claims and Jobs by `<namespace>/<slot>`."""
@@ -199,22 +197,22 @@ class UncachedSnapshotReader:
 
         The NodeReclaim is read after the slot, claims, Node and Jobs, so a reclaim created during those reads is seen.
         """
-        slot = self._get_or_none(Node, name, namespace)
+        slot = get_or_none(self._client, Node, name, namespace)
         if slot is None:
             return None
         claims = tuple(list_claims_for_slots(self._client, namespace, {name}))
         claim = claim_if_responsible(find_owning_claim(claims))
-        node = self._get_or_none(CoreNode, recorded_node_name(claim, slot), namespace=None)
+        node = get_or_none(self._client, CoreNode, recorded_node_name(claim, slot), namespace=None)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
         schedules = tuple(self._list_schedules(slot))
         return SlotSnapshot(
             slot=slot,
-            group=self._get_or_none(Group, slot.group, namespace) if slot.group else None,
+            group=get_or_none(self._client, Group, slot.group, namespace),
             claims=claims,
             node=node,
             jobs=tuple(jobs),
             heartbeat=read_heartbeat(self._heartbeats, claim, node),
-            reclaim=self._get_or_none(NodeReclaim, name, namespace),
+            reclaim=get_or_none(self._client, NodeReclaim, name, namespace),
             now=self._clock.now(),
             power_off_wait=self._power_off_wait,
             identity=self.identity_checker.check(slot, node),
@@ -231,9 +229,3 @@ class UncachedSnapshotReader:
         return [
             machine for machine in schedules if f"{slot.namespace}/{slot.name}" in slot_of_scheduled_machine(machine)
         ]
-
-    def _get_or_none(self, kind: type[T], name: str, namespace: str | None) -> T | None:
-        try:
-            return self._client.get(kind, name, namespace)
-        except NotFoundError:
-            return None

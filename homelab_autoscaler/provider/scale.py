@@ -24,6 +24,7 @@ from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.view import is_node_ready_or_new
+from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
@@ -331,11 +332,7 @@ class Scaler:
 
     def _is_still_unregistered(self, claim: NodeClaim) -> bool:
         """Check with an uncached read that the claim still has no node. It may have registered a moment ago."""
-        name = self._pool.index.node_name_of_claim(claim)
-        try:
-            node = self._client.get(CoreNode, name) if name else None
-        except NotFoundError:
-            node = None
+        node = get_or_none(self._client, CoreNode, self._pool.index.node_name_of_claim(claim))
         return not is_node_ready_or_new(claim, node)
 
     @contextmanager

@@ -30,8 +30,9 @@ from homelab_autoscaler.provider.pricing import node_price, pod_price
 from homelab_autoscaler.provider.scale import to_call_error
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_node
+from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.deadline import time_limit
-from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
+from homelab_autoscaler.runtime.errors import ApiError
 from homelab_autoscaler.runtime.isolation import SkipOnError
 
 if TYPE_CHECKING:
@@ -345,13 +346,10 @@ class CloudProviderService:
         index = self._state.index
         index.prune_overlay()  # First drop the responses that a watch event has confirmed in the meantime.
         for indexed in index.unconfirmed():
-            try:
-                found = self._client.get(type(indexed), indexed.name, indexed.namespace or None)
-            except NotFoundError:
+            found = get_or_none(self._client, type(indexed), indexed.name, indexed.namespace or None)
+            if found is None or found.uid != indexed.uid:  # It may also have been deleted and created again.
                 index.remove(indexed, from_watch=False)
-            else:
-                if found.uid != indexed.uid:  # The object was deleted and created again.
-                    index.remove(indexed, from_watch=False)
+            if found is not None:
                 index.put(found, from_watch=False)
 
     def _handle_call(self, method: str, context: grpc.ServicerContext, respond: Callable[[], M]) -> M:

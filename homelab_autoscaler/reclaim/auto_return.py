@@ -40,7 +40,7 @@ from homelab_api.fivespot.v1beta1 import (
 )
 from homelab_api.meta import Condition, format_time
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.runtime import MergePatch, NotFoundError, patch_metadata
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, EventRecorder
@@ -78,10 +78,8 @@ class ScheduleDisabler:
             ANNOTATION_RECLAIM_DISABLED_FIELD: "" if is_disabled_by_user else field,
             **_return_now_removal(machine),
         }
-        metadata = {"resourceVersion": machine.metadata.resource_version, "annotations": annotations}
-        body = {"metadata": metadata, **enabled_patch([field], enabled=False)}
         try:
-            self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
+            patch_metadata(self._client, machine, {"annotations": annotations}, **enabled_patch([field], enabled=False))
         except NotFoundError:
             return
         text = f"a reclaim disabled the schedule ({reason}). To enable it, run: {reenable_command(machine, field)}"

@@ -22,7 +22,7 @@ from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.status.conditions import job_cannot_start
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.runtime import patch_metadata, reread
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import job_type
 
@@ -165,11 +165,8 @@ class LeaveJobRunner:
 
     def _is_current_attempt(self, reclaim: NodeReclaim, attempt: str) -> bool:
         """Return whether the NodeReclaim is still in effect and this is its latest attempt. Bypasses the cache."""
-        try:
-            current = self._deps.client.get(NodeReclaim, reclaim.name, reclaim.namespace)
-        except NotFoundError:
-            return False
-        if current.uid != reclaim.uid or current.deleting:
+        current = reread(self._deps.client, reclaim)
+        if current is None or current.deleting:
             return False
         return current.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS) == attempt
 
@@ -178,12 +175,8 @@ class LeaveJobRunner:
 
         The resourceVersion makes the patch fail for a former leader with outdated data, so that it starts no attempt.
         """
-        metadata = {
-            "uid": reclaim.uid,
-            "resourceVersion": reclaim.metadata.resource_version,
-            "annotations": {names.ANNOTATION_LEAVE_ATTEMPTS: attempt},
-        }
-        self._deps.client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
+        metadata = {"uid": reclaim.uid, "annotations": {names.ANNOTATION_LEAVE_ATTEMPTS: attempt}}
+        patch_metadata(self._deps.client, reclaim, metadata)
 
 
 def _leave_job_name(slot: Node, reclaim: NodeReclaim, attempt: int) -> str:

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimSource
+from homelab_api.v2alpha1 import NodeReclaim, ReclaimSource
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.runtime import NotFoundError, patch_metadata
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import LastReclaim, return_grace_end
 
@@ -42,11 +42,9 @@ def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
     Raises:
         ConflictError: The NodeReclaim has changed since it was read.
     """
-    annotations = {names.ANNOTATION_ENDED_BY_OPERATOR: "true"}
-    body = {"metadata": {"annotations": annotations, "resourceVersion": reclaim.metadata.resource_version}}
     with suppress(NotFoundError):
         if names.ANNOTATION_ENDED_BY_OPERATOR not in reclaim.metadata.annotations:
-            client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch(body))
+            patch_metadata(client, reclaim, {"annotations": {names.ANNOTATION_ENDED_BY_OPERATOR: "true"}})
         client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
 
 
@@ -86,8 +84,7 @@ class Restorer:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
         if annotations := return_annotations(snapshot, since, self._grace):
-            metadata = {"resourceVersion": snapshot.slot.metadata.resource_version, "annotations": annotations}
-            self._client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch({"metadata": metadata}))
+            patch_metadata(self._client, snapshot.slot, {"annotations": annotations})
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.
             self._jobs.delete(job)

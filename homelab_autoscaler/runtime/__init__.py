@@ -32,6 +32,7 @@ Clocks, random generators and object sources are injected, so that tests can rep
 from homelab_autoscaler.runtime.cache import Cache, Informer, Lister
 from homelab_autoscaler.runtime.client import Client, ObjectList
 from homelab_autoscaler.runtime.client.config import ClientConfig, ConfigError, load_config
+from homelab_autoscaler.runtime.client.objects import get_or_none, patch_metadata, reread
 from homelab_autoscaler.runtime.client.patch import ApplyPatch, JsonPatch, MergePatch, Patch, StrategicMergePatch
 from homelab_autoscaler.runtime.clock import Clock, SystemClock
 from homelab_autoscaler.runtime.controller import Controller
@@ -114,6 +115,9 @@ __all__ = [
     "TransportError",
     "UnauthorizedError",
     "UnavailableError",
+    "get_or_none",
     "load_config",
+    "patch_metadata",
+    "reread",
     "run_process",
 ]

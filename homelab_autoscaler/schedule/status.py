@@ -13,12 +13,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import merge_conditions, new_condition, sanitize_message
-from homelab_api.fivespot.v1beta1 import (
-    MachineCondition,
-    MachinePhase,
-    MachineReason,
-    ScheduledMachineStatus,
-)
+from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason, ScheduledMachineStatus
 from homelab_autoscaler.reclaim.auto_return import field_disabled_by_reclaim, needs_explicit_return, reenable_command
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.schedule.table import ScheduleAction

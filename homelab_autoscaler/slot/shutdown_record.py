@@ -10,16 +10,14 @@ name of a shutdown Job unique: `<slot>-shutdown-<sequence>`. "Flapping" means to
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final, Self
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Self
 
 from homelab_api import names
 from homelab_autoscaler.slot.record import Count, Duration, Flag, Name, RecordWithDefaults, Text, Time
 
 if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
-
-_PAUSED_START: Final = datetime(2900, 1, 1, tzinfo=UTC)
 
 
 @dataclass(frozen=True)
@@ -56,7 +54,9 @@ class ShutdownRecord(RecordWithDefaults):
     last_attempt_job_name: Name = ""
     """The Job of the latest of `attempts`. Attempts are counted after the Job is created, so this Job has existed."""
     drain_started_at: Time | None = None
-    """When the drain began. The timeout counts from here. It is in the year 2900 while the drain is paused."""
+    """When the drain began. The timeout counts from here."""
+    drain_paused: Flag = False
+    """A freeze or dry run has paused the drain. Its timeout starts again afterwards."""
     drain_timeout: Duration | None = None
     """The claim's own drain timeout. If absent, the pool's applies."""
     drain_forced_at: Time | None = None
@@ -76,17 +76,13 @@ class ShutdownRecord(RecordWithDefaults):
         """
         recent = (*(old for old in self.recent_start_times if at - window < old <= at), at)
         record = replace(
-            self,
+            self._without_drain(),
             recent_start_times=recent,
             job_name=job_name,
             claim_uid=claim_uid,
             in_progress=True,
             ended_at=None,
             job_lost_reason="",
-            drain_started_at=None,
-            drain_timeout=None,
-            drain_forced_at=None,
-            volume_wait_started_at=None,
         )
         if claim_uid == self.claim_uid:
             return record  # The last result is kept until this requester's next Job ends.
@@ -94,11 +90,11 @@ class ShutdownRecord(RecordWithDefaults):
 
     def with_drain(self, since: datetime | None, timeout: timedelta | None) -> ShutdownRecord:
         """Set the drain's start and timeout. Without a start, the timeout is cleared too."""
-        return replace(self, drain_started_at=since, drain_timeout=timeout if since is not None else None)
+        return replace(self, drain_started_at=since, drain_timeout=timeout if since else None, drain_paused=False)
 
     def with_drain_paused(self) -> ShutdownRecord:
-        """Move the drain's start into the future, so that the drain gets its full timeout when it continues."""
-        return replace(self, drain_started_at=_PAUSED_START, drain_forced_at=None, volume_wait_started_at=None)
+        """Pause the drain, so that it gets its full timeout when it continues."""
+        return replace(self, drain_paused=True, drain_forced_at=None, volume_wait_started_at=None)
 
     def ended(
         self,
@@ -156,26 +152,22 @@ class ShutdownRecord(RecordWithDefaults):
         """
         if self.job_name != job_name:
             return self
-        record = self.without_attempt()
+        record = self._without_drain().without_attempt()
         return replace(
             record,
             recent_start_times=record.recent_start_times[:-1],
             job_name="",
             claim_uid="",
             last_attempt_job_name="",
-            drain_started_at=None,
-            drain_timeout=None,
-            drain_forced_at=None,
-            volume_wait_started_at=None,
             in_progress=False,
         )
 
     def with_attempts_reset(self) -> ShutdownRecord:
         """Reset the attempts and the drain after the machine was observed off. The start times stay."""
-        record = replace(self, attempts=0, last_attempt_at=None, last_attempt_job_name="")
-        return replace(
-            record, drain_started_at=None, drain_timeout=None, drain_forced_at=None, volume_wait_started_at=None
-        )
+        return replace(self._without_drain(), attempts=0, last_attempt_at=None, last_attempt_job_name="")
+
+    def _without_drain(self) -> ShutdownRecord:
+        return replace(self.with_drain(None, None), drain_forced_at=None, volume_wait_started_at=None)
 
     def flapping_until(self, now: datetime, settings: Settings) -> datetime | None:
         """Return until when shutdowns are paused because there were too many, or None.

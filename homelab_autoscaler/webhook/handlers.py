@@ -9,11 +9,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.snapshot_readers import (
@@ -23,7 +22,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     INDEX_SLOT,
     slot_of_scheduled_machine,
 )
-from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.runtime import ApiError, get_or_none
 from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -44,7 +43,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.slot.device_conflicts import SlotsByDevice
     from homelab_autoscaler.slot.pod_policy import PodPolicy
 
-T = TypeVar("T", bound=KubeObject)
 
 WEBHOOK_CONFIGURATION_NAME: Final = "homelab-autoscaler"
 """Name of the ValidatingWebhookConfiguration."""
@@ -155,13 +153,13 @@ class _UncachedReader:
         self._watch_namespace = watch_namespace
 
     def get_slot(self, namespace: str, name: str) -> Node | None:
-        return self._get_or_none(Node, namespace, name)
+        return get_or_none(self._client, Node, name, namespace)
 
     def get_group(self, namespace: str, name: str) -> Group | None:
-        return self._get_or_none(Group, namespace, name)
+        return get_or_none(self._client, Group, name, namespace)
 
     def is_reclaimed(self, namespace: str, slot_name: str) -> bool:
-        return self._get_or_none(NodeReclaim, namespace, slot_name) is not None
+        return get_or_none(self._client, NodeReclaim, slot_name, namespace) is not None
 
     def claims_of_slot(self, namespace: str, slot_name: str) -> Iterable[NodeClaim]:
         return list_claims_for_slots(self._client, namespace, {slot_name})
@@ -181,12 +179,6 @@ class _UncachedReader:
         slot_key = f"{namespace}/{slot_name}"
         # `slot_of_scheduled_machine` is the cache's index function, so it returns a tuple of keys.
         return [schedule for schedule in schedules if slot_key in slot_of_scheduled_machine(schedule)]
-
-    def _get_or_none(self, kind: type[T], namespace: str, name: str) -> T | None:
-        try:
-            return self._client.get(kind, name, namespace)
-        except NotFoundError:
-            return None
 
 
 class _ConfirmingHandler:

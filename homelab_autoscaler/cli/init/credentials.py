@@ -11,7 +11,7 @@ from homelab_api.http_requests import SECRET_PLACEHOLDER
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init.answers import PUBLIC_SECRET_KEYS, read_secret_file
 from homelab_autoscaler.cli.init.discovery import import_asyncssh
-from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime import get_or_none
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -111,11 +111,8 @@ class Credentials:
     def _read(self, name: str) -> dict[str, str] | None:
         if name in self.new:
             return self.new[name]
-        try:
-            secret = self._installation.client.get(Secret, name, self._installation.namespace)
-        except NotFoundError:
-            return None
-        return {key: secret.decode_entry(key).decode(errors="replace") for key in secret.data}
+        secret = get_or_none(self._installation.client, Secret, name, self._installation.namespace)
+        return {key: secret.decode_entry(key).decode(errors="replace") for key in secret.data} if secret else None
 
     def _complete(
         self, values: dict[str, str], login: tuple[str, ...], node: str, driver: str, *, can_skip: bool

@@ -34,14 +34,13 @@ from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
-    from homelab_api.meta import JsonObject
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -198,14 +197,11 @@ def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: N
     pause = updated_claim_pause(snapshot, claim, deps.settings)
     if pause is None:
         return claim
-    metadata = {
-        "resourceVersion": claim.metadata.resource_version,
-        "annotations": pause.to_annotation(),
-    }
-    body: JsonObject = {"metadata": metadata}
-    if pause.remaining_startup_time is not None and claim.is_starting_up:
-        body["spec"] = {"deadlineAt": format_time(pause.deadline) if pause.deadline else None}
-    return deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
+    metadata = {"annotations": pause.to_annotation()}
+    if pause.remaining_startup_time is None or not claim.is_starting_up:
+        return patch_metadata(deps.client, claim, metadata)
+    deadline = format_time(pause.deadline) if pause.deadline else None
+    return patch_metadata(deps.client, claim, metadata, spec={"deadlineAt": deadline})
 
 
 def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime:
@@ -214,9 +210,8 @@ def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: date
     Without the finalizer, deleting the claim would not wait for the shutdown.
     """
     finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
-    metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": finalizers}
     log.warning("restored the removed finalizer of a claim", claim=claim.name)
-    deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+    patch_metadata(deps.client, claim, {"uid": claim.uid, "finalizers": finalizers})
     return now
 
 

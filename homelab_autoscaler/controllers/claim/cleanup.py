@@ -36,9 +36,8 @@ from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import can_finalize_claim
-from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_claim_shutdown
@@ -274,18 +273,13 @@ def _close_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot
         if completed_at is not None
         else pending_shutdown.removed_annotation(snapshot.slot)
     )
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
+    patch_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
 
 
 def _remove_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
     finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
-    metadata = {
-        "uid": claim.uid,
-        "resourceVersion": claim.metadata.resource_version,
-        "finalizers": finalizers or None,
-    }
     with suppress(NotFoundError):
-        deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+        patch_metadata(deps.client, claim, {"uid": claim.uid, "finalizers": finalizers or None})
 
 
 def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:

@@ -17,13 +17,13 @@ from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power
 from homelab_autoscaler.controllers.slot.takeover import replace_finalizer
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
 from homelab_autoscaler.lifecycle.intent import expiry_intent
-from homelab_autoscaler.runtime import ControllerBuilder, Manager, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none, patch_metadata
 from homelab_autoscaler.slot.takeover import is_inherited_claim
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Client, Request
+    from homelab_autoscaler.runtime import Request
 
 
 class ClaimReconciler:
@@ -105,7 +105,7 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
     An active claim fails. A committed claim keeps its finalizer until a user sets the abandon annotation, because its
     machine may still be on. Any other claim is deleted after its TTL.
     """
-    if _slot_exists_uncached(deps.client, claim):  # The cache has not seen the slot yet.
+    if get_or_none(deps.client, Node, claim.slot_name, claim.namespace):  # The cache has not seen the slot yet.
         return now + timedelta(seconds=deps.settings.requeue_delay)
     if claim.active:
         message = (
@@ -123,8 +123,7 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
         is_abandoned = claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid
         if is_abandoned:
             finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
-            metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": finalizers or None}
-            deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+            patch_metadata(deps.client, claim, {"finalizers": finalizers or None})
             return None
         deps.claim_status.set_conditions(
             claim,
@@ -146,11 +145,3 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
     if not claim.deleting:
         delete_claim(deps, claim)
     return None
-
-
-def _slot_exists_uncached(client: Client, claim: NodeClaim) -> bool:
-    try:
-        client.get(Node, claim.slot_name, claim.namespace)
-    except NotFoundError:
-        return False
-    return True

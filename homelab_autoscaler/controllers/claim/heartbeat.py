@@ -22,13 +22,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration
-from homelab_api.v2alpha1 import (
-    ClaimCondition,
-    ClaimPhase,
-    NodeClaim,
-    PowerState,
-    Reason,
-)
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import boot_window, cordon_extension_end
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.lifecycle.pause import timeout_start

@@ -22,7 +22,6 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,
@@ -30,6 +29,7 @@ from homelab_autoscaler.runtime import (
     NotFoundError,
     Request,
     Result,
+    patch_metadata,
 )
 from homelab_autoscaler.slot.moved_pods import MovedPods
 
@@ -140,7 +140,7 @@ class IdleReconciler:
             log.info("gave up idle release", slot=slot.name, pod=stuck.pods[0].key)
 
     def _store(self, slot: Node, record: MovedPods) -> None:
-        patch_slot_metadata(self._deps.client, slot, {"annotations": record.to_annotation()})
+        patch_metadata(self._deps.client, slot, {"annotations": record.to_annotation()})
 
     def _clear_stale_timers(self) -> None:
         """Remove the `Idle` condition where a change of the Group has ended the timer. It must not resume later."""

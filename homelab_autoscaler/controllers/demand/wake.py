@@ -26,7 +26,6 @@ from homelab_autoscaler.demand.plan import WakePlan, WakePlanner
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
 from homelab_autoscaler.lifecycle.events import DRY_RUN
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,
@@ -35,6 +34,7 @@ from homelab_autoscaler.runtime import (
     NotFoundError,
     Request,
     Result,
+    patch_metadata,
 )
 from homelab_autoscaler.runtime.controller.predicate import any_of, changed
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
@@ -156,7 +156,7 @@ class WakeReconciler:
             if record is None or record == stored:
                 continue
             changes = WakeBackoff.changes(slot, record if record.outcomes or record.backoffs else None)
-            patch_slot_metadata(deps.client, slot, {"annotations": changes})
+            patch_metadata(deps.client, slot, {"annotations": changes})
             for key, backoff in record.active(deps.clock.now()).items():
                 if backoff != stored.backoffs.get(key):
                     message = (

@@ -28,12 +28,11 @@ from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.restore import Restorer, end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
-from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result, patch_metadata, reread
 from homelab_autoscaler.slot.reclaim_request import LastReclaim, is_already_handled, read_reclaim_request
 
 if TYPE_CHECKING:
@@ -102,10 +101,7 @@ class ReclaimReconciler:
     def _still_exists(self, reclaim: NodeReclaim, steps: StepRunner) -> bool:
         """Return False if the API server shows that the cached NodeReclaim has been deleted."""
         with steps.attempt(Step.ADD_FINALIZER):
-            try:
-                return self._deps.client.get(NodeReclaim, reclaim.name, reclaim.namespace).uid == reclaim.uid
-            except NotFoundError:
-                return False
+            return reread(self._deps.client, reclaim) is not None
         return True
 
     def _finalize_without_slot(self, reclaim: NodeReclaim) -> None:
@@ -189,7 +185,7 @@ class ReclaimReconciler:
         # Without a request, the NodeReclaim's creation time is used as the request time.
         requested_at = request_key.requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
         handled = LastReclaim(request_key.node_uid, requested_at, reclaim.uid)
-        patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": handled.to_annotation()})
+        patch_metadata(self._deps.client, snapshot.slot, {"annotations": handled.to_annotation()})
 
     def _run_leave_job(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> LeaveJobResult:
         with steps.attempt(Step.LEAVE):
@@ -306,11 +302,10 @@ class ReclaimReconciler:
     ) -> NodeReclaim:
         metadata = {
             "uid": reclaim.uid,
-            "resourceVersion": reclaim.metadata.resource_version,
             "finalizers": finalizers or None,
             **({"annotations": new_annotations} if new_annotations else {}),
         }
-        return self._deps.client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
+        return patch_metadata(self._deps.client, reclaim, metadata)
 
 
 def _seconds_until(time: datetime | None, now: datetime) -> float | None:

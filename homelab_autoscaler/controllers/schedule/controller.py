@@ -39,10 +39,10 @@ from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,
     Manager,
-    MergePatch,
     Request,
     Result,
     ServerClock,
+    patch_metadata,
 )
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
@@ -197,14 +197,8 @@ class ScheduledMachineReconciler:
             return BackendResult(done=False, error=f"the API server denied a request: {error.message}")
 
     def _patch_finalizers(self, scheduled_machine: ScheduledMachine, finalizers: list[str]) -> None:
-        metadata = {
-            "uid": scheduled_machine.uid,
-            "resourceVersion": scheduled_machine.metadata.resource_version,
-            "finalizers": finalizers or None,
-        }
-        self._deps.client.patch(
-            ScheduledMachine, scheduled_machine.name, scheduled_machine.namespace, MergePatch({"metadata": metadata})
-        )
+        metadata = {"uid": scheduled_machine.uid, "finalizers": finalizers or None}
+        patch_metadata(self._deps.client, scheduled_machine, metadata)
 
     def _update_status(self, snapshot: ScheduleSnapshot, outcome: BackendResult) -> None:
         scheduled_machine = snapshot.machine

@@ -20,10 +20,10 @@ from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import conditions
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata, patch_slot_records
+from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.reclaim.restore import Restorer
-from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot.device_conflicts import (
     PowerDevices,
     SharedDevices,
@@ -66,7 +66,7 @@ def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     repairs = annotation_repair.find_repairs(snapshot, deps.settings)
     if not repairs:
         return CONTINUE
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
+    patch_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
     for repair in repairs:
         deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, repair.message)
     return stop_and_requeue(deps, snapshot)
@@ -95,7 +95,7 @@ def record_local_storage(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     finding, condition = deps.node_deleter.retention.assess(snapshot)
     if finding == LocalStorage.read(snapshot.slot):
         return StepResult(conditions=(condition,))
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": LocalStorage.changes(snapshot.slot, finding)})
+    patch_metadata(deps.client, snapshot.slot, {"annotations": LocalStorage.changes(snapshot.slot, finding)})
     return stop_and_requeue(deps, snapshot)
 
 
@@ -108,7 +108,7 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     is_drain_only = snapshot.reclaim.spec.source is ReclaimSource.POWER_BUTTON and record.in_progress and not has_job
     if is_drain_only:  # The drain before this reclaim must not count as a shutdown.
         annotations = record.rolled_back(record.job_name).to_annotation()
-        patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
+        patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
         return stop_and_requeue(deps, snapshot)
     return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
 
@@ -202,7 +202,7 @@ def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot
     existing = slot.metadata.annotations
     missing = {key: value for key, value in identity_annotations(slot, node).items() if key not in existing}
     if missing:
-        patch_slot_metadata(deps.client, slot, {"annotations": missing})
+        patch_metadata(deps.client, slot, {"annotations": missing})
     return CONTINUE
 
 

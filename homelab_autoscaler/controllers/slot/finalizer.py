@@ -25,10 +25,9 @@ from homelab_autoscaler.energy.accounting import power_unknown_since
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, on_demand_taint_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result, get_or_none, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts
 
@@ -120,7 +119,7 @@ def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
 
 
 def _remove_finalizer(deps: Dependencies, slot: Node) -> None:
-    patch_slot_metadata(deps.client, slot, {"finalizers": pending_shutdown.without_finalizer(slot)})
+    patch_metadata(deps.client, slot, {"finalizers": pending_shutdown.without_finalizer(slot)})
 
 
 def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
@@ -138,9 +137,8 @@ def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     _clean_up_node(deps, snapshot)
     if snapshot.unfinished_jobs() or any(claim.holds_machine for claim in snapshot.claims):
         return False  # Wait until a later reconcile finds them gone.
-    try:
-        reclaim = deps.client.get(NodeReclaim, snapshot.slot.name, snapshot.slot.namespace)
-    except NotFoundError:
+    reclaim = get_or_none(deps.client, NodeReclaim, snapshot.slot.name, snapshot.slot.namespace)
+    if reclaim is None:
         return False  # The machine was returned in the meantime. The next reconcile handles that.
     if snapshot.node is not None:
         # Remove the reclaim request from the node. No controller would do that once the slot is gone.
@@ -167,9 +165,7 @@ def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
     delete_at = (orphan.metadata.creation_timestamp or now) + wait_for_slot
     if now < delete_at:
         return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (delete_at - now).total_seconds()))
-    try:
-        deps.client.get(Node, request.name, request.namespace)  # The cache may not show a new slot yet.
-    except NotFoundError:
+    if get_or_none(deps.client, Node, request.name, request.namespace) is None:  # The cache may lack a new slot.
         log.info("deleting NodeReclaim that has no slot", slot=request.name)
         with contextlib.suppress(NotFoundError, ConflictError):
             deps.client.delete(NodeReclaim, orphan.name, orphan.namespace, uid=orphan.uid)
@@ -188,4 +184,4 @@ def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None
     claim_waits_for_shutdown = any(claim.holds_machine and not claim.wants_machine for claim in snapshot.claims)
     if claim_waits_for_shutdown:
         return
-    patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})
+    patch_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})

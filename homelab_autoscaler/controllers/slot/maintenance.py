@@ -8,13 +8,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.maintenance.conditions import boot_failed_conditions
 from homelab_autoscaler.maintenance.plan import expiry_to_set
 from homelab_autoscaler.maintenance.record import current_record
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
 
 if TYPE_CHECKING:
@@ -43,7 +42,5 @@ def set_expiry(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResu
     claim, expires_at = snapshot.owning_claim, expiry_to_set(snapshot)
     if claim is None or expires_at is None:
         return CONTINUE
-    metadata = {"resourceVersion": claim.metadata.resource_version}
-    patch = MergePatch({"metadata": metadata, "spec": {"expiresAt": format_time(expires_at)}})
-    deps.client.patch(NodeClaim, claim.name, claim.namespace, patch)
+    patch_metadata(deps.client, claim, {}, spec={"expiresAt": format_time(expires_at)})
     return stop_and_requeue(deps, snapshot)

@@ -20,9 +20,8 @@ from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
 from homelab_autoscaler.phase import Operation, next_event
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import MergePatch, patch_metadata
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -52,7 +51,7 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     finalizers = pending_shutdown.with_finalizer(slot)  # None if the slot already has it or is being deleted.
     if finalizers is None or not _needs_finalizer(snapshot, pending):
         return CONTINUE
-    patch_slot_metadata(deps.client, slot, {"finalizers": finalizers})
+    patch_metadata(deps.client, slot, {"finalizers": finalizers})
     return stop_and_requeue(deps, snapshot)
 
 
@@ -92,7 +91,7 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     if annotations:
         metadata["annotations"] = annotations
     if metadata:
-        patch_slot_metadata(deps.client, slot, metadata)
+        patch_metadata(deps.client, slot, metadata)
 
 
 def _is_idle(snapshot: SlotSnapshot) -> bool:

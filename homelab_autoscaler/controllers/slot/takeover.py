@@ -23,8 +23,7 @@ from homelab_autoscaler.controllers.slot.result import StepResult, stop_and_requ
 from homelab_autoscaler.controllers.slot.status import find_error
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
 from homelab_autoscaler.slot.local_storage import LocalStorage, StorageReason
@@ -78,8 +77,7 @@ def replace_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
     finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_PREVIOUS_CONTROLLER]
     if claim.wants_machine and not claim.committed:
         finalizers.append(names.FINALIZER_MACHINE)
-    metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": finalizers or None}
-    deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+    patch_metadata(deps.client, claim, {"finalizers": finalizers or None})
 
 
 def _describe_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> str:
@@ -185,7 +183,7 @@ def _mark_storage_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot) 
         return False
     detail = "the node may have local storage, and its CSI drivers are unknown until it is in service again"
     annotations = LocalStorage(StorageReason.UNKNOWN, detail).to_annotation()
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
+    patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
     return True
 
 

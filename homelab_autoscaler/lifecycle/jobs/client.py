@@ -24,6 +24,7 @@ from homelab_autoscaler.runtime import (
     JsonPatch,
     NotFoundError,
     PatchTestError,
+    get_or_none,
 )
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job, is_requested_by, job_slot_name
@@ -96,9 +97,8 @@ class JobClient:
         Raises:
             JobNameConflictError: See `ensure`.
         """
-        try:
-            existing = self._client.get(Job, name, namespace)
-        except NotFoundError:
+        existing = get_or_none(self._client, Job, name, namespace)
+        if existing is None:
             return False
         self._reuse_or_raise(existing, requester_uid)
         return True
@@ -315,11 +315,8 @@ def list_slot_jobs(client: Client, slot: Node, known_names: Iterable[str]) -> li
     selector = f"{names.LABEL_NODE}={label_value(slot.name, slot.uid)}"
     by_name = {job.name: job for job in client.list(Job, slot.namespace, label_selector=selector).items}
     for name in dict.fromkeys(known_names):
-        if name and name not in by_name:
-            try:
-                by_name[name] = client.get(Job, name, slot.namespace)
-            except NotFoundError:
-                continue
+        if name not in by_name and (job := get_or_none(client, Job, name, slot.namespace)):
+            by_name[name] = job
     return [job for job in by_name.values() if job_slot_name(job) == slot.name]
 
 

@@ -25,7 +25,7 @@ from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.jobs.client import is_controlled_by, job_timeout_start, runs_power_driver
 from homelab_autoscaler.power.request import CONTAINER
 from homelab_autoscaler.power.result import NOTHING_SENT_CODES, ExitCode, OnOrOff, PowerResult
-from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.runtime import ConflictError, NotFoundError, get_or_none, reread
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 
 if TYPE_CHECKING:
@@ -128,11 +128,8 @@ class JobPodInspector:
 
     def _reread_if_without_pod(self, job: Job) -> Job | None:
         """Return the Job from the API server if it is still waiting for its first pod, otherwise None."""
-        try:
-            fresh_job = self._client.get(Job, job.name, job.namespace)
-        except NotFoundError:
-            return None
-        if fresh_job.uid != job.uid or fresh_job.deleting or not _has_no_pod_yet(fresh_job):
+        fresh_job = reread(self._client, job)
+        if fresh_job is None or fresh_job.deleting or not _has_no_pod_yet(fresh_job):
             return None
         return None if self._list_pods(job) else fresh_job
 
@@ -296,10 +293,8 @@ class JobPodInspector:
 
     def _is_node_ready(self, node_name: str) -> bool:
         """Return whether the Node is Ready, so that its kubelet's pod statuses can be trusted."""
-        try:
-            ready = self._client.get(CoreNode, node_name).condition("Ready")
-        except NotFoundError:
-            return False
+        node = get_or_none(self._client, CoreNode, node_name)
+        ready = node.condition("Ready") if node else None
         return ready is not None and ready.status == "True"
 
 

@@ -21,7 +21,7 @@ from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
 from homelab_autoscaler.lifecycle.node.identity import reported_identity
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
+from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import (
     MAX_RECORD_BYTES,
@@ -104,7 +104,7 @@ def remember_node(client: Client, recorder: EventRecorder, snapshot: SlotSnapsho
     stored, value = slot.metadata.annotations.get(RememberedNode.annotation), new.serialize() if new else None
     if value == stored:
         return
-    patch_slot_metadata(client, slot, {"annotations": {RememberedNode.annotation: value}})
+    patch_metadata(client, slot, {"annotations": {RememberedNode.annotation: value}})
     if old is None and stored is not None:
         message = (
             f"annotation {RememberedNode.annotation} was invalid and has been discarded. Check the labels, "

@@ -18,7 +18,8 @@ from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CSINode, PersistentVolume
 from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
 from homelab_autoscaler.phase import is_being_scaled_down
-from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.errors import UnreadableError
 from homelab_autoscaler.slot.local_storage import LocalStorage, StorageReason
 from homelab_autoscaler.slot.remembered_node import is_restricted_label
@@ -114,9 +115,8 @@ class NodeRetention:
         return LocalStorage(reason, detail).sanitized() if detail else None
 
     def _find_local_driver(self, node: CoreNode) -> str | None:
-        try:
-            csi_node = self._client.get(CSINode, node.name)
-        except NotFoundError:
+        csi_node = get_or_none(self._client, CSINode, node.name)
+        if csi_node is None:
             return None
         if csi_node.unreadable_reason:
             raise UnreadableError(csi_node.unreadable_reason)

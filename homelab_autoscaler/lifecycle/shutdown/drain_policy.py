@@ -30,12 +30,12 @@ def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the drain for the owning claim, or for the unclaimed slot, began. None if it has not.
 
     The slot's shutdown record is authoritative. If it has no start, the time of the Node's draining taint is used. A
-    start in the future counts as not begun, which is how `rollback.pause_drain` restarts the timeout after a freeze.
+    paused drain counts as not begun, and so does a start in the future.
     """
     record = ShutdownRecord.read(snapshot.slot)
     claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
-    if record.claim_uid != claim_uid:
-        return None  # The record describes a shutdown for a different claim.
+    if record.claim_uid != claim_uid or record.drain_paused:
+        return None
     started_at = record.drain_started_at
     if started_at is None and record.job_name and snapshot.node is not None:
         started_at = drain_taint_time(snapshot.node)

@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime import NotFoundError, get_or_none
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
@@ -82,11 +82,9 @@ def check_missing_job(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEn
     The Job's pod may have been orphaned and could still send the command, so it is stopped first.
     """
     name = snapshot.missing_shutdown_job
-    try:
-        # The cache may not have the Job yet. A Job with this name that belongs to another slot does not count.
-        exists = job_slot_name(deps.client.get(Job, name, snapshot.slot.namespace)) == snapshot.slot.name
-    except NotFoundError:
-        exists = False
+    # The cache may not have the Job yet. A Job with this name that belongs to another slot does not count.
+    job = get_or_none(deps.client, Job, name, snapshot.slot.namespace)
+    exists = job is not None and job_slot_name(job) == snapshot.slot.name
     if exists or deps.jobs.stop_orphaned_pods(snapshot.slot):
         return deps.after_requeue_delay(snapshot.now)
     message = f"Job {name} was deleted before the operator saw its result"

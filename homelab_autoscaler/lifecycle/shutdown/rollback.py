@@ -22,8 +22,7 @@ from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
-from homelab_autoscaler.lifecycle.status.writer import patch_slot_metadata
-from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.runtime import ApiError, NotFoundError, patch_metadata
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -94,15 +93,14 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
 def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Pause a drain in progress during a freeze or dry run. Return whether the slot was patched.
 
-    The drain timeout restarts afterwards. To record that now, the drain's start is moved far into the future.
-    `current_drain_start` ignores such a start, so neither a crash nor the length of the pause shortens the timeout.
+    The pause is recorded now, so that the drain timeout restarts afterwards even if the operator has crashed.
     """
     if snapshot.freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
         return False
     if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
         return False  # The drain is over.
     annotations = snapshot.shutdown_record.with_drain_paused().to_annotation()
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
+    patch_metadata(deps.client, snapshot.slot, {"annotations": annotations})
     return True
 
 

@@ -24,7 +24,7 @@ from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
-from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime import reread
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -97,11 +97,8 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
         LockHeldError: Another operation holds the slot lock.
     """
     # The snapshot may be stale. Do not commit a claim that was released or replaced in the meantime.
-    try:
-        fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
-    except NotFoundError:
-        return
-    if fresh_claim.uid != claim.uid or not fresh_claim.wants_machine:
+    fresh_claim = reread(deps.client, claim)
+    if fresh_claim is None or not fresh_claim.wants_machine:
         return
     ctx = TransitionContext(deps, snapshot)
     ctx.claim = fresh_claim

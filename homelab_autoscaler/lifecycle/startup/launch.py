@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.manual_request import is_open_ended
 from homelab_autoscaler.lifecycle import events, power_on
@@ -31,7 +31,7 @@ from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
 from homelab_autoscaler.power.request import PowerAction
-from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import ApiError, patch_metadata, reread
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
@@ -63,12 +63,8 @@ def can_reuse_startup(ctx: TransitionContext) -> bool:
 
 def reload_claim(ctx: TransitionContext) -> None:
     """Read the claim from the API server, and stop if it needs no startup any more."""
-    cached = ctx.require_claim()
-    try:
-        claim = ctx.deps.client.get(NodeClaim, cached.name, cached.namespace)
-    except NotFoundError:
-        raise RequeueError(requeue_at=None) from None
-    if claim.uid != cached.uid or not claim.wants_machine or claim.phase is ClaimPhase.READY:
+    claim = reread(ctx.deps.client, ctx.require_claim())
+    if claim is None or not claim.wants_machine or claim.phase is ClaimPhase.READY:
         raise RequeueError(requeue_at=None)
     ctx.claim = claim
 
@@ -133,8 +129,7 @@ def add_claim_finalizer(ctx: TransitionContext) -> None:
     if claim.committed:  # It already has the finalizer.
         return
     finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
-    metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": finalizers}
-    ctx.claim = ctx.deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
+    ctx.claim = patch_metadata(ctx.deps.client, claim, {"uid": claim.uid, "finalizers": finalizers})
 
 
 def delete_stale_node(ctx: TransitionContext) -> None:

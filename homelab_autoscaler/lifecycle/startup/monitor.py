@@ -28,7 +28,7 @@ from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness, reuse
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
-from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime import NotFoundError, get_or_none
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
 
@@ -143,10 +143,7 @@ def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeC
     is_past_ttl = requested_at is not None and snapshot.now >= requested_at + job_ttl
     if already_reported or is_past_ttl:
         return claim
-    try:
-        job = deps.client.get(Job, name, snapshot.slot.namespace)
-    except NotFoundError:
-        job = None
+    job = get_or_none(deps.client, Job, name, snapshot.slot.namespace)
     if job is not None and job_slot_name(job) == snapshot.slot.name:
         return claim  # The cache is stale.
     message = f"Job {name} was deleted before the operator saw its result"

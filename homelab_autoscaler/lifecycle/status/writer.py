@@ -16,26 +16,20 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
-from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.status import publish_condition_warnings
 from homelab_autoscaler.energy.record import record_energy
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status.display_status import display_status
 from homelab_autoscaler.lifecycle.status.ready_condition import ready_condition
-from homelab_autoscaler.phase import (
-    derive,
-    expire_history,
-    record_display_status,
-    record_health,
-    record_phase,
-)
-from homelab_autoscaler.runtime import ConflictError, MergePatch
+from homelab_autoscaler.phase import derive, expire_history, record_display_status, record_health, record_phase
+from homelab_autoscaler.runtime import ConflictError, patch_metadata
 from homelab_autoscaler.slot.record import record_types
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.meta import Condition, JsonObject
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.status.metering import Metering
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
@@ -141,20 +135,10 @@ def _merged_conditions(
     return merge_conditions(merged, [ready_condition(snapshot, merged)], snapshot.now)
 
 
-def patch_slot_metadata(client: Client, slot: Node, metadata: Mapping[str, object]) -> None:
-    """Patch a slot's metadata, requiring the resourceVersion that was read.
-
-    Raises:
-        ConflictError: The slot has changed since it was read.
-    """
-    body = {"metadata": {**metadata, "resourceVersion": slot.metadata.resource_version}}
-    client.patch(Node, slot.name, slot.namespace, MergePatch(body))
-
-
 def patch_slot_records(client: Client, recorder: EventRecorder, slot: Node, changes: Mapping[str, str | None]) -> bool:
     """Apply the result of `Record.changes`, and report each invalid value that this overwrites. Return False for {}."""
     if changes:
-        patch_slot_metadata(client, slot, {"annotations": changes})
+        patch_metadata(client, slot, {"annotations": changes})
     for key, value in changes.items():
         if key in slot.metadata.annotations and not record_types()[key].is_valid(slot.metadata.annotations[key]):
             message = f"annotation {key} had an invalid value, so it was {'replaced' if value else 'removed'}"

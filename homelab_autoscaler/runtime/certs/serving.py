@@ -23,8 +23,9 @@ from homelab_autoscaler.runtime.certs.pki import (
     renewal_reason,
 )
 from homelab_autoscaler.runtime.certs.store import SecretStore, read_entry
+from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import JsonPatch
-from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
+from homelab_autoscaler.runtime.errors import ApiError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -254,9 +255,8 @@ class ManagedCertificates(_ServingCertificate):
             self._inject_into(name, encoded_bundle)
 
     def _inject_into(self, name: str, encoded_bundle: str) -> None:
-        try:
-            configuration = self._client.get(ValidatingWebhookConfiguration, name)
-        except NotFoundError:
+        configuration = get_or_none(self._client, ValidatingWebhookConfiguration, name)
+        if configuration is None:
             log.warning("webhook configuration not found", name=name)
             return
         operations: list[JsonObject] = []

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING
 
 from homelab_api.core import Secret
 from homelab_api.meta import ObjectMeta
+from homelab_autoscaler.runtime.client.objects import get_or_none
 from homelab_autoscaler.runtime.client.patch import MergePatch
-from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError, TransportError
+from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, TransportError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client import Client
@@ -23,10 +24,7 @@ class SecretStore:
 
     def read(self, name: str) -> Secret | None:
         """Return the Secret from the API server, or None if it does not exist."""
-        try:
-            return self._client.get(Secret, name, self._namespace)
-        except NotFoundError:
-            return None
+        return get_or_none(self._client, Secret, name, self._namespace)
 
     def write(self, name: str, entries: dict[str, bytes], previous: Secret | None) -> Secret:
         """Create or update the Secret, unless another replica has changed it since `previous` was read.

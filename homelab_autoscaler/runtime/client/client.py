@@ -22,11 +22,7 @@ from homelab_autoscaler.runtime.client.request import (
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.runtime.client.sender import RetryPolicy, Sender
 from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, Transport
-from homelab_autoscaler.runtime.errors import (
-    GoneError,
-    IncompleteListError,
-    UnreadableError,
-)
+from homelab_autoscaler.runtime.errors import GoneError, IncompleteListError, UnreadableError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

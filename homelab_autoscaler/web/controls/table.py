@@ -19,13 +19,7 @@ from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.web.controls.bodies import (
-    ActionBody,
-    ClaimBody,
-    ExtendBody,
-    FreezeBody,
-    ReclaimBody,
-)
+from homelab_autoscaler.web.controls.bodies import ActionBody, ClaimBody, ExtendBody, FreezeBody, ReclaimBody
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
 
 if TYPE_CHECKING:

@@ -262,9 +262,7 @@ class TestDrain:
         freeze = {"since": "2026-03-04T09:01:05Z", "until": "2026-03-04T09:01:20Z"}
         cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: json.dumps(freeze)})
         run_to(cluster, 6)
-        assert shutdown_record(cluster)["drainStartedAt"] > freeze["until"], (
-            "the pause is stored, so it survives a crash"
-        )
+        assert shutdown_record(cluster)["drainPaused"], "the pause is stored, so it survives a crash"
         run_to(cluster, 21)
         assert shutdown_record(cluster)["drainStartedAt"] == freeze["until"]
         run_to(cluster, 31)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, MachineReason, WorkloadClusterRef
-from homelab_autoscaler.runtime import ApiError, NotFoundError, Request
+from homelab_autoscaler.runtime import ApiError, NotFoundError, Request, get_or_none
 from homelab_autoscaler.schedule.backend.capi.cluster import ClusterUnusableError
 from homelab_autoscaler.schedule.backend.capi.objects import is_node_of_machine, machine_node_name
 from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import (
@@ -141,13 +141,10 @@ class NodeLocator:
     def _has_management_node(self, nodes: Collection[CoreNode]) -> bool:
         """Return whether one of the nodes is in the management cluster. Its cache may not have a new node yet."""
         for node in nodes:
-            try:
-                local = self._management.get_node(node.name)
-                if local is None or local.uid != node.uid:
-                    local = self._management.client.get(CoreNode, node.name)
-            except NotFoundError:
-                continue
-            if local.uid == node.uid:
+            local = self._management.get_node(node.name)
+            if local is None or local.uid != node.uid:
+                local = get_or_none(self._management.client, CoreNode, node.name)
+            if local is not None and local.uid == node.uid:
                 return True
         return False
 

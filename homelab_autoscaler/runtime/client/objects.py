@@ -1,0 +1,47 @@
+"""Common requests for a single object. All of them bypass the cache and can raise `ApiError`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+from homelab_api.meta import KubeObject
+from homelab_autoscaler.runtime.client.patch import MergePatch
+from homelab_autoscaler.runtime.errors import NotFoundError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from homelab_autoscaler.runtime.client.client import Client
+
+T = TypeVar("T", bound=KubeObject)
+
+
+class ObjectReader(Protocol):
+    """The part of `Client` that reads one object."""
+
+    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
+        """Read an object from the API server."""
+
+
+def get_or_none(client: ObjectReader, kind: type[T], name: str, namespace: str | None = None) -> T | None:
+    """Read an object. Return None if it does not exist, or if the name is empty."""
+    try:
+        return client.get(kind, name, namespace) if name else None
+    except NotFoundError:
+        return None
+
+
+def reread(client: ObjectReader, obj: T) -> T | None:
+    """Read an object again. Return None if it was deleted, even if a new object has its name."""
+    current = get_or_none(client, type(obj), obj.name, obj.namespace or None)
+    return current if current is not None and current.uid == obj.uid else None
+
+
+def patch_metadata(client: Client, obj: T, metadata: Mapping[str, object], **fields: object) -> T:
+    """Send a merge patch for the metadata and any other top-level `fields`. Return the updated object.
+
+    Raises:
+        ConflictError: The object has changed since it was read.
+    """
+    body = {"metadata": {**metadata, "resourceVersion": obj.metadata.resource_version}, **fields}
+    return client.patch(type(obj), obj.name, obj.namespace or None, MergePatch(body))
