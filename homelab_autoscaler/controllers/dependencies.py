@@ -16,8 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from homelab_api.v2alpha1 import Group
-    from homelab_autoscaler.lifecycle.guards.base import ScheduleLookup
-    from homelab_autoscaler.lifecycle.intent import IntentRow
+    from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.schedule.shipped.prometheus import PrometheusServer

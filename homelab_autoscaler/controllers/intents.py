@@ -1,4 +1,4 @@
-"""The table of the functions that say what each claim source wants for a slot. See `lifecycle/intent.py`.
+"""Lists the intent function of each claim source. See `lifecycle/intent.py`.
 
 Users and Cluster Autoscaler have no row, because they create and delete their claims through an API.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.demand.idle import stored_demand_intent
+from homelab_autoscaler.demand.idle import demand_intent_from_status
 from homelab_autoscaler.lifecycle.intent import IntentRow
 from homelab_autoscaler.maintenance.plan import maintenance_intent
 from homelab_autoscaler.schedule.backend.slot import orphaned_claim_intent, schedule_intent
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def intent_table(
     schedule_states: ScheduleStateCache,
-    demand_intent: Callable[[IntentInput], Intent] = stored_demand_intent,
+    demand_intent: Callable[[IntentInput], Intent] = demand_intent_from_status,
     is_autoscaler_connected: Callable[[], bool] = lambda: False,
 ) -> tuple[IntentRow, ...]:
     """Return the rows in order of precedence. The defaults are for `explain`, which runs outside the operator."""

@@ -179,7 +179,7 @@ def stored_need(claim: NodeClaim | None) -> str:
     return sanitize_message(idle.message) if idle is not None and idle.reason == NEEDED_BY_PODS else ""
 
 
-def stored_demand_intent(inputs: IntentInput) -> Intent:
+def demand_intent_from_status(inputs: IntentInput) -> Intent:
     """Keep a machine on for the pods that its claim's status lists. Outside the operator, the pods are not known."""
     snapshot = inputs.snapshot
     need = stored_need(snapshot.owning_claim) if stays_on_for_pods(snapshot, inputs.settings) else ""

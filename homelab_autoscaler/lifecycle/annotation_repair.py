@@ -147,7 +147,7 @@ def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Setting
     # Attempts for a claim are counted on that claim, so the record counts only the others.
     claimless_jobs = [job for job in jobs if _requesting_claim_uid(job, snapshot.slot) == ""]
     record = ShutdownRecord(
-        recent_start_times=tuple(at for at in creation_times if window_start < at <= snapshot.now),
+        recent_shutdown_times=tuple(at for at in creation_times if window_start < at <= snapshot.now),
         attempts=len(claimless_jobs),
     )
     if claimless_jobs:

@@ -38,8 +38,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_autoscaler.lifecycle.guards.base import ScheduleLookup
-    from homelab_autoscaler.lifecycle.intent import IntentRow
+    from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.settings import Settings
@@ -120,7 +119,7 @@ class Dependencies:
         reader_args = (self.heartbeats, clock, settings.power_off_wait, IdentityChecker.from_cache(cache))
         self.snapshots = CachedSnapshotReader(cache, *reader_args, dry_run=options.dry_run)
         self.uncached_snapshots = UncachedSnapshotReader(client, *reader_args, dry_run=options.dry_run)
-        self.operator = RunningOperatorState(self, schedules, intent_rows)
+        self.operator = RunningOperatorState(self, options.namespace, schedules, intent_rows)
 
         # Writers.
         metering = Metering(cache, self.pods, manager.leadership)

@@ -27,13 +27,12 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.lifecycle.guards.base import OperatorState
-    from homelab_autoscaler.lifecycle.intent import IntentInput
+    from homelab_autoscaler.lifecycle.intent import IntentInput, SourceState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
 
-def find_manual_request(snapshot: SlotSnapshot, operator: OperatorState) -> NodeClaim | None:
+def find_manual_request(snapshot: SlotSnapshot, operator: SourceState) -> NodeClaim | None:
     """Return the claim that the slot's `manual-request` annotation should name, or None if there is no such request."""
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine and source_of(claim) is MANUAL:
@@ -44,11 +43,11 @@ def find_manual_request(snapshot: SlotSnapshot, operator: OperatorState) -> Node
     return None if operator.schedule_objection(snapshot, failed) else failed
 
 
-def find_successor_request(inputs: IntentInput, *, skip_controllers: bool = False) -> ClaimRequest | None:
+def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = False) -> ClaimRequest | None:
     """Return the claim that follows the owning claim, or None if the machine is to be shut down when that claim ends.
 
     A shed claim comes first, then a manual request and the intents of the other sources. The `claim` command and
-    Cluster Autoscaler create their own successors. `skip_controllers` is as in `IntentInput.intents`.
+    Cluster Autoscaler create their own successors. `slot_controller_only` is as in `IntentInput.intents`.
     """
     snapshot, operator = inputs.snapshot, inputs.operator
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
@@ -67,7 +66,7 @@ def find_successor_request(inputs: IntentInput, *, skip_controllers: bool = Fals
         return ClaimRequest(MANUAL, manual.spec.max_node_provision_time, annotations=annotations)
     if slot.spec.paused or operator.schedule_objection(snapshot, None):
         return None
-    intents = inputs.intents(skip_controllers=skip_controllers)
+    intents = inputs.intents(slot_controller_only=slot_controller_only)
     return next(filter(None, (intent.request or intent.successor for intent in intents)), None)
 
 

@@ -6,18 +6,19 @@ An intent function only reads. The source's controller, the handover, dry run an
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired
+from homelab_autoscaler.slot.node_protection import NodeProtection
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Sequence
     from datetime import datetime
 
-    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_api.fivespot.v1beta1 import ScheduledMachine
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.claim.create import ClaimRequest
-    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -43,7 +44,7 @@ class Intent:
 
     Attributes:
         request: The claim to create once the slot has no active claim. It also keeps a running machine on.
-        successor: Like `request`, but only to keep the machine on when its claim ends.
+        successor: The claim that keeps a running machine on when its claim ends. It never starts a machine.
         release: Ends the slot's owning claim, whichever source created it.
         recheck_at: When the passing of time may change the answer.
     """
@@ -73,6 +74,54 @@ class IntentRow:
     has_controller: bool = False
 
 
+class ScheduleLookup(Protocol):
+    """What the lifecycle needs to know about a slot's schedules, without importing the `schedule` package."""
+
+    def requires_machine(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
+        """Return whether a schedule currently requests the slot's machine."""
+
+    def is_claim_due(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
+        """Return whether a schedule is about to create a claim for the slot."""
+
+    def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
+        """Return the claim with which a schedule requests the machine now, or None."""
+
+    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
+        """Return why a schedule releases this claim, or a new one for None. "" if none does."""
+
+
+class SourceState:
+    """What claim sources know beyond the slot's snapshot. These defaults apply in `explain`, outside the operator."""
+
+    protection = NodeProtection(allow_control_plane=True)
+    """Decides which nodes are protected."""
+    uncached = False
+    """Whether a step that cannot be undone follows, such as an eviction. Then do not rely on a cache."""
+
+    def __init__(self, schedules: ScheduleLookup | None = None, intent_rows: Sequence[IntentRow] = ()) -> None:
+        self.schedules, self.intent_rows = schedules, intent_rows
+
+    def pool_snapshots(self, _group: Group, /) -> Sequence[SlotSnapshot]:
+        """Return the snapshots of the pool's slots."""
+        return ()
+
+    def is_node_empty(self, _node_name: str, /) -> bool:
+        """Return whether a drain has no pod to remove. False if that is unknown."""
+        return False
+
+    def pool_claims(self, _slot: Node, /) -> Sequence[NodeClaim]:
+        """Return the claims of all slots in the slot's pool."""
+        return ()
+
+    def other_slots_for_node(self, _slot: Node, /) -> Sequence[Node]:
+        """Return the other slots that have the same `kubernetesNodeName`."""
+        return ()
+
+    def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim | None, /) -> str:
+        """Return why a schedule releases this claim, or a new one for None. "" if none does."""
+        return self.schedules.objection_to(snapshot, claim) if self.schedules else ""
+
+
 @dataclass(frozen=True, slots=True)
 class IntentInput:
     """Everything that an intent function may read.
@@ -85,11 +134,12 @@ class IntentInput:
 
     snapshot: SlotSnapshot
     settings: Settings
-    operator: OperatorState
+    operator: SourceState
 
-    def intents(self, *, skip_controllers: bool = False) -> Iterator[Intent]:
-        """Ask the sources in order of precedence. `skip_controllers` leaves out those with their own controller."""
-        return (row.decide(self) for row in self.operator.intent_rows if not (skip_controllers and row.has_controller))
+    def intents(self, *, slot_controller_only: bool = False) -> Iterator[Intent]:
+        """Ask the sources in order of precedence. `slot_controller_only` leaves out those with a controller."""
+        rows = self.operator.intent_rows
+        return (row.decide(self) for row in rows if not (slot_controller_only and row.has_controller))
 
 
 def expiry_intent(snapshot: SlotSnapshot, claim: NodeClaim) -> Intent:

@@ -88,8 +88,9 @@ def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
         return False
     if snapshot.is_foreign_node:
         return False
-    return _boot(node) != record.node_boot_id or (
-        record.node_ready_changed_at != "" and _ready_changed_at(node, "True") not in {"", record.node_ready_changed_at}
+    return _boot(node) != record.previous_boot_id or (
+        record.previous_ready_change_at != ""
+        and _ready_changed_at(node, "True") not in {"", record.previous_ready_change_at}
     )
 
 
@@ -121,15 +122,17 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
 def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRecord:
     """Return the record with the boot that the next power command applies to."""
     if node is None:
-        return replace(record, node_boot_id="", node_ready_changed_at="")
+        return replace(record, previous_boot_id="", previous_ready_change_at="")
     # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
-    return replace(record, node_boot_id=_boot(node), node_ready_changed_at=_ready_changed_at(node, "True", "Unknown"))
+    return replace(
+        record, previous_boot_id=_boot(node), previous_ready_change_at=_ready_changed_at(node, "True", "Unknown")
+    )
 
 
 def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, lease_renewed_at: str) -> PowerOnRecord:
     """Return the record to store when a shutdown Job has succeeded."""
     record = stored or PowerOnRecord(PowerOnState.OFF)
-    record = record if record.node_boot_id else with_current_boot(record, snapshot.node)
+    record = record if record.previous_boot_id else with_current_boot(record, snapshot.node)
     return replace(
         record,
         state=PowerOnState.SHUT_DOWN,
@@ -163,7 +166,7 @@ def _has_booted_after_failed_shutdown(snapshot: SlotSnapshot, record: PowerOnRec
         return False
     if claim.wants_machine or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
         return False
-    return record.node_boot_id not in {"", _boot(node)} and has_come_on(snapshot, record)
+    return record.previous_boot_id not in {"", _boot(node)} and has_come_on(snapshot, record)
 
 
 def _counts_as_off(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:

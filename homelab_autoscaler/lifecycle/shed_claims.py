@@ -13,7 +13,7 @@ from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.lifecycle.guards.base import OperatorState
+    from homelab_autoscaler.lifecycle.intent import SourceState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
@@ -25,7 +25,7 @@ def record_for(claim: NodeClaim) -> ShedClaim | None:
     return ShedClaim(claim.uid, spec.request.call, spec.expires_at, spec.requested_by, outside_window)
 
 
-def valid_record(snapshot: SlotSnapshot, operator: OperatorState) -> ShedClaim | None:
+def valid_record(snapshot: SlotSnapshot, operator: SourceState) -> ShedClaim | None:
     """Return the slot's record, unless its claim would have ended by now or needs no restoring."""
     record, claim = ShedClaim.read(snapshot.slot), snapshot.owning_claim
     if record is None or not SOURCES[record.call].restored_after_power_cut:
@@ -40,7 +40,7 @@ def valid_record(snapshot: SlotSnapshot, operator: OperatorState) -> ShedClaim |
     return None if obeys_window and operator.schedule_objection(snapshot, None) else record
 
 
-def restore_request(snapshot: SlotSnapshot, operator: OperatorState) -> ClaimRequest | None:
+def restore_request(snapshot: SlotSnapshot, operator: SourceState) -> ClaimRequest | None:
     """Return the claim that replaces the slot's shed claim, or None."""
     record = valid_record(snapshot, operator)
     if record is None:

@@ -111,8 +111,8 @@ class SlotSnapshot(SlotObjects):
         # `job_lost_reason` normally explains a Job that disappeared. While the shutdown is still in progress, it is set
         # only if the namespace is terminating, where no Job can be created.
         cannot_create_job = record.in_progress and bool(record.job_lost_reason)
-        if cannot_create_job and record.claim_uid == claim.uid and record.recent_start_times:
-            return self.now >= record.recent_start_times[-1] + timedelta(seconds=self.power_off_wait)
+        if cannot_create_job and record.claim_uid == claim.uid and record.recent_shutdown_times:
+            return self.now >= record.recent_shutdown_times[-1] + timedelta(seconds=self.power_off_wait)
         last_attempt_at = claim.status.last_shutdown_attempt_at
         return last_attempt_at is not None and self.now >= last_attempt_at + timedelta(seconds=self.power_off_wait)
 
@@ -182,7 +182,7 @@ class SlotSnapshot(SlotObjects):
             record
             and ended
             and powered_on_at
-            and (powered_on_at > ended if record.node_boot_id else powered_on_at >= ended)
+            and (powered_on_at > ended if record.previous_boot_id else powered_on_at >= ended)
         ):
             return None
         if record is not None and record.node_lease_renewed_at:

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from pydantic import OnErrorOmit
+
 from homelab_api import names
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.slot.record import RecordWithDefaults, Text
@@ -60,8 +62,8 @@ class SharedDevices(RecordWithDefaults):
     operator_only = True
     repaired = True
 
-    devices: tuple[SharedDevice, ...] = ()
-    """One entry for each device and other slot."""
+    devices: tuple[OnErrorOmit[SharedDevice], ...] = ()
+    """One entry for each device and other slot. An invalid entry does not affect the others."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,7 +37,8 @@ if TYPE_CHECKING:
 class PendingShutdown(Record):
     """Whether the operator still has to shut the machine down. It is written before each power-on command.
 
-    The shutdown is pending until the record has `completedAt` or `cancelled`.
+    It does not mean that a shutdown is due. `completedAt` or `cancelled` ends it, and it is removed once the machine is
+    confirmed off.
     """
 
     annotation = f"{names.GROUP}/pending-shutdown"

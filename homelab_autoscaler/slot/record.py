@@ -111,7 +111,7 @@ class Record:
 
     @classmethod
     def is_valid(cls, text: str) -> bool:
-        """Return whether every field of an annotation value is valid. Only a strict record may be empty."""
+        """Return whether every field of an annotation value is valid. `{}` is invalid unless the class is `strict`."""
         try:
             record: Self = cls._adapter().validate_python(cls.decode(text))
         except ValueError:

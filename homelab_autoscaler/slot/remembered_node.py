@@ -115,7 +115,7 @@ class RememberedNode(Record):
     name: str = ""
     """The node's name."""
     uid: str = ""
-    """The node's UID. Keys that this node lacks were removed on purpose."""
+    """The node's UID. If a key disappears from the node with this UID, the operator forgets the key."""
     system_uuid: str = ""
     """The ID of the mainboard. Another machine with the same node name does not get the metadata."""
     machine_id: str = ""

@@ -29,7 +29,7 @@ class ShutdownRecord(RecordWithDefaults):
     repaired = True
     strict = True
 
-    recent_start_times: tuple[Time, ...] = ()
+    recent_shutdown_times: tuple[Time, ...] = ()
     """When each recent shutdown started, oldest first. Too many of them pause further shutdowns."""
     attempts: Count = 0
     """Shutdown attempts without a claim since the machine was last off. A claim counts its own in its status."""
@@ -74,10 +74,10 @@ class ShutdownRecord(RecordWithDefaults):
 
         Start times older than `window` are dropped.
         """
-        recent = (*(old for old in self.recent_start_times if at - window < old <= at), at)
+        recent = (*(old for old in self.recent_shutdown_times if at - window < old <= at), at)
         record = replace(
             self._without_drain(),
-            recent_start_times=recent,
+            recent_shutdown_times=recent,
             job_name=job_name,
             claim_uid=claim_uid,
             in_progress=True,
@@ -115,9 +115,9 @@ class ShutdownRecord(RecordWithDefaults):
                 regardless of `sent_no_command`.
             last_error: Why the Job failed, or "".
         """
-        start_times = self.recent_start_times[:-1] if unreachable else self.recent_start_times
+        start_times = self.recent_shutdown_times[:-1] if unreachable else self.recent_shutdown_times
         record = replace(
-            self, in_progress=False, ended_at=at, job_lost_reason=job_lost_reason, recent_start_times=start_times
+            self, in_progress=False, ended_at=at, job_lost_reason=job_lost_reason, recent_shutdown_times=start_times
         )
         return replace(record, sent_no_command=sent_no_command, unreachable=unreachable, last_error=last_error)
 
@@ -155,7 +155,7 @@ class ShutdownRecord(RecordWithDefaults):
         record = self._without_drain().without_attempt()
         return replace(
             record,
-            recent_start_times=record.recent_start_times[:-1],
+            recent_shutdown_times=record.recent_shutdown_times[:-1],
             job_name="",
             claim_uid="",
             last_attempt_job_name="",
@@ -176,7 +176,7 @@ class ShutdownRecord(RecordWithDefaults):
         would end early when an older shutdown leaves the window. Future timestamps come from a wrong clock and are
         ignored, because they could cause a pause of years.
         """
-        past = [at for at in self.recent_start_times if at <= now]
+        past = [at for at in self.recent_shutdown_times if at <= now]
         if not past:
             return None
         window_start = past[-1] - timedelta(seconds=settings.flapping_window)

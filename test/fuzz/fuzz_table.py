@@ -57,8 +57,15 @@ CLUSTER_API_SCHEDULE = {
     "nodeTaints": [TAINT],
 }
 RECORDS = [
-    {"recentStartTimes": [TIME], "jobName": "m-shutdown-1", "lastError": "e", "attempts": 1, "drainTimeout": "5m"},
-    {"state": "OnByUser", "since": TIME, "nodeBootId": "b", "immediateRestarts": 1, "offSince": TIME, "wasOn": True},
+    {"recentShutdownTimes": [TIME], "jobName": "m-shutdown-1", "lastError": "e", "attempts": 1, "drainTimeout": "5m"},
+    {
+        "state": "OnByUser",
+        "since": TIME,
+        "previousBootId": "b",
+        "immediateRestarts": 1,
+        "offSince": TIME,
+        "wasOn": True,
+    },
     {"claimUid": "u", "pendingSince": TIME, "completedAt": TIME, "call": "Manual", "expiresAt": TIME},
     {"until": TIME, "remainingStartupTime": "5m", "nodeWait": {"since": TIME}, "reason": "PinnedVolume", "detail": "d"},
     {"until": TIME, "previousClaimSource": "Manual", "startedAt": TIME, "request": "1", "mismatches": 1},

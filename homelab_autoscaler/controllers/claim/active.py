@@ -31,7 +31,7 @@ from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_requests
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.intent import Intent, IntentInput, Release, expiry_intent
+from homelab_autoscaler.lifecycle.intent import Intent, Release, expiry_intent
 from homelab_autoscaler.lifecycle.pause import found_machine_running, updated_claim_pause
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import patch_metadata
@@ -42,6 +42,7 @@ from homelab_autoscaler.ups.shedding import claim_to_shed
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
     from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
@@ -99,7 +100,7 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
     claim = _record_pause(deps, snapshot, claim)
-    release = ending_intent(IntentInput(snapshot, deps.settings, deps.operator), claim).due_release
+    release = ending_intent(snapshot, claim, deps.settings, deps.operator).due_release
     if release is None:
         return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
     if release.reason is Reason.UPS_SHED:
@@ -109,10 +110,10 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     return deps.after_requeue_delay(snapshot.now)
 
 
-def ending_intent(inputs: IntentInput, claim: NodeClaim) -> Intent:
+def ending_intent(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings, operator: OperatorState) -> Intent:
     """Return whether the owning claim ends because it has expired or its pool is shed. This writes nothing."""
-    expiry = expiry_intent(inputs.snapshot, claim)
-    if expiry.due_release is None and claim_to_shed(inputs.snapshot, inputs.settings, inputs.operator) is not None:
+    expiry = expiry_intent(snapshot, claim)
+    if expiry.due_release is None and claim_to_shed(snapshot, settings, operator) is not None:
         return Intent(release=Release(Reason.UPS_SHED, "the pool is shed because of a power cut"))
     return expiry
 

@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 Step: TypeAlias = "Callable[[ControllerDependencies, SlotSnapshot], StepResult | bool | None]"
-"""True is short for `stop_and_requeue(...)`. False and None are short for `CONTINUE`."""
+"""A step can return True instead of `stop_and_requeue(...)`, and False or None instead of `CONTINUE`."""
 
 
 class WithResult(NamedTuple):
@@ -60,7 +60,7 @@ class WithResult(NamedTuple):
     step: Callable[[ControllerDependencies, SlotSnapshot, StepResult], StepResult]
 
 
-class Target(Enum):
+class ContinueAt(Enum):
     """Where a reconcile continues after a stage."""
 
     NEXT_STAGE = auto()
@@ -68,7 +68,7 @@ class Target(Enum):
     END = auto()
 
 
-LAST_STAGE, END = Target.LAST_STAGE, Target.END
+LAST_STAGE, END = ContinueAt.LAST_STAGE, ContinueAt.END
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -85,9 +85,9 @@ class Stage:
 
     when: Callable[[SlotSnapshot, StepResult], bool] = lambda _snapshot, _result: True
     steps: tuple[Step | WithResult, ...]
-    then: Target = Target.NEXT_STAGE
-    on_stop: Target | None = None
-    on_denial: Target | None = None
+    then: ContinueAt = ContinueAt.NEXT_STAGE
+    on_stop: ContinueAt | None = None
+    on_denial: ContinueAt | None = None
 
 
 def instead_of_shutdown(alternative: Alternative, step: Step) -> Stage:
@@ -141,11 +141,11 @@ STAGES: Final = (
             operations.resume_suspended_jobs,
             operations.cancel_obsolete_startup,
             operations.record_finished_job,
-            pending_shutdown.give_up_if_unconfirmed,  # That shutdown is still due, so the next step would stop.
+            pending_shutdown.give_up_if_unconfirmed,  # Before the next step, which stops while a shutdown is due.
             operations.trigger_due_operation,
             # The steps below run only if no operation is due.
             operations.record_missing_shutdown_job,
-            cleanup.abort_obsolete_drain,  # The next step stops for the new claim, which needs the drain's lock.
+            cleanup.abort_obsolete_drain,  # Frees the drain's lock before the next step waits for it.
             operations.follow_operation,
             # The steps below run only if no operation is in progress either.
             cleanup.clear_stale_lock,
@@ -186,9 +186,9 @@ class SlotReconciler:
         if snapshot is None:
             return Result() if deps.options.dry_run else finalizer.delete_orphaned_reclaim(deps, request)
         snapshot = _with_fallback_group(snapshot) if snapshot.slot.deleting else snapshot
-        result, target = CONTINUE, Target.NEXT_STAGE
+        result, target = CONTINUE, ContinueAt.NEXT_STAGE
         for stage in STAGES[:-1]:
-            if target is Target.NEXT_STAGE and stage.when(snapshot, result):
+            if target is ContinueAt.NEXT_STAGE and stage.when(snapshot, result):
                 result, target = self._run(stage, snapshot, result)
         if target is not END:
             if result.monitor:
@@ -198,7 +198,7 @@ class SlotReconciler:
         delay = (result.requeue_at - snapshot.now).total_seconds() if result.requeue_at else resync
         return Result(requeue_after=max(MIN_REQUEUE_SECONDS, min(resync, delay)))
 
-    def _run(self, stage: Stage, snapshot: SlotSnapshot, result: StepResult) -> tuple[StepResult, Target]:
+    def _run(self, stage: Stage, snapshot: SlotSnapshot, result: StepResult) -> tuple[StepResult, ContinueAt]:
         """Merge the results of the stage's steps into `result`. Return it, and where the reconcile continues."""
         deps = self._deps
         try:

@@ -148,7 +148,7 @@ class _Prediction:
         elif claim.is_starting_up and (job := snapshot.unrecorded_startup_job) is not None:
             self._follow_failed_startup(claim, job)
         elif claim.wants_machine:
-            intents = [ending_intent(self._inputs, claim), *self._inputs.intents()]
+            intents = [ending_intent(self._snapshot, claim, deps.settings, deps.operator), *self._inputs.intents()]
             self._recheck(*(intent.recheck_at for intent in intents))
             releases = [intent.release for intent in intents if intent.release]
             if release := min(releases, key=lambda release: bool(release.delay), default=None):

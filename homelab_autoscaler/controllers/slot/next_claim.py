@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.guards.base import OperatorState, ScheduleLookup
-    from homelab_autoscaler.lifecycle.intent import Release
+    from homelab_autoscaler.lifecycle.guards.base import OperatorState
+    from homelab_autoscaler.lifecycle.intent import Release, ScheduleLookup
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -71,7 +71,7 @@ def release_unwanted_claim(deps: ControllerDependencies, cached: SlotSnapshot) -
 def _find_release(inputs: IntentInput) -> tuple[Release | None, datetime | None]:
     """Return the release that is due, and when to ask the sources again."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    intents = list(inputs.intents(skip_controllers=True))
+    intents = list(inputs.intents(slot_controller_only=True))
     recheck_at = min((at for intent in intents if (at := intent.recheck_at) and at > snapshot.now), default=None)
     if claim is None or not claim.wants_machine or (snapshot.freeze and snapshot.must_postpone_release(claim)):
         return None, recheck_at
@@ -83,7 +83,7 @@ def claim_if_requested(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     if any(claim.active for claim in snapshot.claims):
         return CONTINUE
     request = handover.find_successor_request(
-        IntentInput(snapshot, deps.settings, deps.operator), skip_controllers=True
+        IntentInput(snapshot, deps.settings, deps.operator), slot_controller_only=True
     )
     if request is None:
         return CONTINUE

@@ -5,21 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import Group, Node, SlotCondition
 from homelab_autoscaler.lifecycle import power_on
-from homelab_autoscaler.slot.node_protection import NodeProtection
+from homelab_autoscaler.lifecycle.intent import SourceState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
     from homelab_api.core import Job
-    from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_api.meta import Condition
-    from homelab_autoscaler.claim.create import ClaimRequest
-    from homelab_autoscaler.lifecycle.intent import IntentRow
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
@@ -94,66 +89,23 @@ class Blocked:
         return (new_condition(self.condition_type, True, self.reason, self.message),) if self.condition_type else ()
 
 
-class ScheduleLookup(Protocol):
-    """What the lifecycle needs to know about a slot's schedules, without importing the `schedule` package."""
-
-    def requires_machine(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
-        """Return whether a schedule currently requests the slot's machine."""
-
-    def is_claim_due(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
-        """Return whether a schedule is about to create a claim for the slot."""
-
-    def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
-        """Return the claim with which a schedule requests the machine now, or None."""
-
-    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
-        """Return why a schedule releases this claim, or a new one for None. "" if none does."""
-
-
-class OperatorState:
-    """What guards and claim sources need to know beyond the slot's snapshot.
+class OperatorState(SourceState):
+    """What guards need to know beyond the slot's snapshot.
 
     This base class returns defaults that never cause a guard to block. The `explain` command uses it, because it
     runs outside the operator. The operator uses `RunningOperatorState`.
     """
 
-    protection = NodeProtection(allow_control_plane=True)
-    """Decides which nodes are protected."""
     started_at: datetime | None = None
     """When the operator started, or None if unknown."""
-    uncached = False
-    """Whether a step that cannot be undone follows, such as an eviction. Then do not rely on a cache."""
-
-    def __init__(self, schedules: ScheduleLookup | None = None, intent_rows: Sequence[IntentRow] = ()) -> None:
-        self.schedules, self.intent_rows = schedules, intent_rows
-
-    def pool_snapshots(self, _group: Group, /) -> Sequence[SlotSnapshot]:
-        """Return the snapshots of the pool's slots."""
-        return ()
-
-    def is_node_empty(self, _node_name: str, /) -> bool:
-        """Return whether a drain has no pod to remove. False if that is unknown."""
-        return False
-
-    def pool_claims(self, _slot: Node, /) -> Sequence[NodeClaim]:
-        """Return the claims of all slots in the slot's pool."""
-        return ()
 
     def has_slot_for(self, _node_name: str, /) -> bool:
         """Return whether any slot has this name as its `kubernetesNodeName`."""
         return True
 
-    def other_slots_for_node(self, _slot: Node, /) -> Sequence[Node]:
-        """Return the other slots that have the same `kubernetesNodeName`."""
-        return ()
-
     def contested_device(self, _slot: Node, _operation: Operation, /) -> DeviceConflict | FormerConflict | None:
         """Return a conflict over a power device that forbids the operation, or None."""
         return None
-
-    def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim | None, /) -> str:
-        """Return why a schedule releases this claim, or a new one for None. "" if none does."""
-        return self.schedules.objection_to(snapshot, claim) if self.schedules else ""
 
     def has_checked_ups(self, _group: Group, /) -> bool:
         """Return whether the Group's `status.ups` reflects an attempt of this process to read the UPS."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from copy import copy
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
@@ -28,14 +28,37 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Group, NodeClaim
-    from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.guards.base import ScheduleLookup
-    from homelab_autoscaler.lifecycle.intent import IntentRow
-    from homelab_autoscaler.lifecycle.lock import LockHeldError
+    from homelab_autoscaler.lifecycle.api_denials import ApiDenials
+    from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
+    from homelab_autoscaler.lifecycle.intent import IntentRow, ScheduleLookup
+    from homelab_autoscaler.lifecycle.lock import LockHeldError, SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
+    from homelab_autoscaler.lifecycle.snapshot_readers import (
+        CachedSnapshotReader,
+        SnapshotReader,
+        UncachedSnapshotReader,
+    )
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
+    from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
+    from homelab_autoscaler.runtime import Client, Clock
+    from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, FormerConflict, SlotsByDevice
+    from homelab_autoscaler.slot.node_protection import NodeProtection
+
+
+class _Readers(Protocol):
+    """The part of `Dependencies` that `RunningOperatorState` reads."""
+
+    client: Client
+    clock: Clock
+    settings: Settings
+    cached: CachedObjects
+    protection: NodeProtection
+    snapshots: CachedSnapshotReader
+    uncached_snapshots: UncachedSnapshotReader
+    denials: ApiDenials
+    locks: SlotLocks
+    startup_throttle: StartupThrottle
 
 
 class RunningOperatorState(OperatorState):
@@ -47,11 +70,13 @@ class RunningOperatorState(OperatorState):
 
     schedules: ScheduleLookup
 
-    def __init__(self, deps: Dependencies, schedules: ScheduleLookup, intent_rows: Sequence[IntentRow]) -> None:
+    def __init__(
+        self, deps: _Readers, namespace: str | None, schedules: ScheduleLookup, intent_rows: Sequence[IntentRow]
+    ) -> None:
         super().__init__(schedules, intent_rows)
         self.protection, self.started_at = deps.protection, deps.clock.now()
         self.checked_ups: set[tuple[str, str]] = set()
-        self._deps = deps
+        self._deps, self._namespace = deps, namespace
         self._previous_controller = ControllerDetector(deps.client, HOMECLUSTER)
         self._cooldown = DeviceCooldown(deps.cached.jobs, deps.settings.device_pause)
 
@@ -101,7 +126,7 @@ class RunningOperatorState(OperatorState):
         slots_by_device: SlotsByDevice = deps.cached.slots_for_device
         snapshots: SnapshotReader = deps.snapshots
         if self.uncached and any(devices_of_slot(slot)):
-            slots_by_device = index_by_device(deps.client.list(Node, deps.options.namespace).items)
+            slots_by_device = index_by_device(deps.client.list(Node, self._namespace).items)
             snapshots = deps.uncached_snapshots
         for conflict in find_device_conflicts(slot, slots_by_device):
             if not conflict.keeps_device:

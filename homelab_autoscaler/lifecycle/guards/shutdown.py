@@ -179,7 +179,7 @@ def flapping(inputs: GuardInput) -> Blocked | None:
         return None
     window = format_duration(timedelta(seconds=inputs.settings.flapping_window))
     message = (
-        f"the machine was shut down too often ({len(record.recent_start_times)} within {window}), so shutdowns are "
+        f"the machine was shut down too often ({len(record.recent_shutdown_times)} within {window}), so shutdowns are "
         f"paused until {format_time(until)}. Check what keeps claiming it or powering it on"
     )
     reason = events.POWER_FLAPPING

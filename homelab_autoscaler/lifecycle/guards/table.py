@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class WhenShed(Enum):
-    """What a guard does from UPS shedding until the pool resumes."""
+    """What a guard does while a power cut keeps its pool off (UPS shedding)."""
 
     APPLIES = "applies"
     SKIPPED = "skipped"
@@ -33,7 +33,7 @@ class Guard:
         operations: The operations that the guard applies to.
         when_shed: What the guard does while the pool is shed.
         stops_unsuspended_job: False if the guard only decides when an operation begins.
-        alternative: What the slot controller does instead of the shutdown while this guard decides.
+        alternative: What the slot controller does instead of the shutdown if this guard is the first to block.
     """
 
     check: Callable[[GuardInput], Blocked | None]

@@ -68,7 +68,7 @@ def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: N
     if snapshot.claimed_during_return_grace(claim):
         # The owner has just returned the machine, and no power command is sent during a reclaim. Only the shutdowns
         # that the slot recorded before the reclaim can matter.
-        wait_from = list(snapshot.shutdown_record.recent_start_times)
+        wait_from = list(snapshot.shutdown_record.recent_shutdown_times)
     elif (claim.is_successor or _has_replaced_claim(snapshot)) and not snapshot.shutdown_record.in_progress:
         # The operator has followed this machine throughout. Each shutdown Job was counted before it could run.
         record = snapshot.shutdown_record

@@ -121,7 +121,7 @@ def _may_have_been_undone(snapshot: SlotSnapshot, requested_at: datetime) -> boo
     shutdowns = [job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN]
     pending_shutdown = PendingShutdown.read(snapshot.slot)
     event_times = [
-        *snapshot.shutdown_record.recent_start_times,
+        *snapshot.shutdown_record.recent_shutdown_times,
         *(job.metadata.creation_timestamp for job in shutdowns),
         *(claim.status.finished_at for claim in snapshot.claims if claim.status.reason is not Reason.SUPERSEDED),
         pending_shutdown.completed_at if pending_shutdown else None,

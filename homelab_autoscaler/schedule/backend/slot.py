@@ -69,7 +69,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
-    from homelab_autoscaler.lifecycle.guards.base import OperatorState
+    from homelab_autoscaler.lifecycle.intent import SourceState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 
@@ -281,7 +281,7 @@ def orphaned_claim_intent(inputs: IntentInput) -> Intent:
 
 
 def _observe(
-    scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: OperatorState, now: datetime
+    scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, operator: SourceState, now: datetime
 ) -> ObservedMachine:
     conflict = _slot_conflict(scheduled_machine, snapshot.schedules)
     owning_claim = snapshot.owning_claim

@@ -134,7 +134,7 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
     assert not cluster.node().spec.taints
     assert [job for job in cluster.jobs() if "shutdown" in job.name] == []
     record = ShutdownRecord.read(cluster.slot())
-    assert record.recent_start_times == ()
+    assert record.recent_shutdown_times == ()
     assert record.attempts == 0
     assert not record.in_progress
     if cluster.refetch(claim) is not None:

@@ -29,7 +29,7 @@ def backup_intent(inputs):
     if text and snapshot.now < (until := datetime.fromisoformat(text)):
         return Intent(request=ClaimRequest(BACKUP), recheck_at=until)
     if claim is not None and source_of(claim) is BACKUP:
-        return Intent(release=Release(Reason.IDLE, "the backup has ended"))
+        return Intent(release=Release(Reason.EXPIRED, "the backup has ended"))
     return Intent()
 
 

@@ -139,7 +139,7 @@ def test_unreachable_machine_that_never_booted_gets_one_shutdown_attempt(redfish
     redfish_cluster.run(3600)
     assert len(shutdown_jobs(redfish_cluster)) == 1
     record = json.loads(redfish_cluster.slot().metadata.annotations[ShutdownRecord.annotation])
-    assert "recentStartTimes" not in record, "no power command, so nothing for PowerFlapping to count"
+    assert "recentShutdownTimes" not in record, "no power command, so nothing for PowerFlapping to count"
 
 
 def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(redfish_cluster):

@@ -514,7 +514,7 @@ class TestJob:
         assert found["jobName"] == "m-shutdown-1"
         assert found["inProgress"] is True
         assert found.get("claimUid") == claim.uid
-        assert len(found["recentStartTimes"]) == 1
+        assert len(found["recentShutdownTimes"]) == 1
         assert attempts(cluster, claim) == 1
 
     @pytest.mark.slow

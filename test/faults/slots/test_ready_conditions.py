@@ -127,7 +127,7 @@ def test_ready_message_names_the_requester_or_the_wait(cluster):
     claim = cluster.claim_and_wait_until_ready()
     cluster.run(1)
     assert message() == "requested by Cluster Autoscaler"
-    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "true"})
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-05T09:00:00Z"})
     cluster.run(1)
     cluster.client.delete(NodeClaim, claim.name, claim.namespace)
     cluster.run(5)

@@ -383,7 +383,12 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
             changed |= {(write.group, write.resource)}
     assert changed == WRITABLE_FIELDS.keys()
     kept = cluster.slot().metadata.annotations
-    assert json.loads(kept[ShutdownRecord.annotation]).keys() <= {"recentStartTimes", "jobName", "claimUid", "endedAt"}
+    assert json.loads(kept[ShutdownRecord.annotation]).keys() <= {
+        "recentShutdownTimes",
+        "jobName",
+        "claimUid",
+        "endedAt",
+    }
     assert set(kept) == before | {
         names.ANNOTATION_SHUTDOWN_SEQUENCE,
         ShutdownRecord.annotation,

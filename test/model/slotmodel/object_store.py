@@ -323,7 +323,7 @@ def _normalize_slot(body):
     record = annotations.get(ShutdownRecord.annotation)
     if record and record != CORRUPT:
         entry = json.loads(record)
-        entry["recentStartTimes"] = [at for at in entry.get("recentStartTimes", []) if _AGES[at] < FLAPPING_TICKS]
+        entry["recentShutdownTimes"] = [at for at in entry.get("recentShutdownTimes", []) if _AGES[at] < FLAPPING_TICKS]
         entry = _capped(
             entry,
             lastAttemptAt=_attempt_age_limit(entry.get("attempts", 0)),

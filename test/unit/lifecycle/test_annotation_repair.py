@@ -83,8 +83,8 @@ def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations
         '{"attempts":-7}',
         '{"attempts":"many"}',
         '{"attempts":' + "9" * 5000 + "}",
-        '{"recentStartTimes":[null,7]}',
-        '{"recentStartTimes":{"a":1}}',
+        '{"recentShutdownTimes":[null,7]}',
+        '{"recentShutdownTimes":{"a":1}}',
         '{"lastAttemptAt":"soon"}',
         '{"drainStartedAt":"9999-12-31T23:59:59Z"}',
         '{"jobName":7}',
@@ -100,7 +100,7 @@ def test_corrupt_shutdown_record_is_rebuilt_from_jobs(make_snapshot, make_shutdo
     annotations = {ShutdownRecord.annotation: text, names.ANNOTATION_SHUTDOWN_SEQUENCE: "3"}
     (found,) = find_repairs(make_snapshot(annotations, jobs=jobs), settings)
     record = ShutdownRecord.parse(found.value)
-    assert len(record.recent_start_times) == 3
+    assert len(record.recent_shutdown_times) == 3
     assert record.job_name == "worker-01-shutdown-3"
     assert record.in_progress
     assert found.message.isprintable()
@@ -173,7 +173,7 @@ def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snaps
         make_shutdown_job(1, -3601, owner="uid-worker-01", end="Failed"),
     ]
     assert rebuilt_record(make_snapshot, settings, 5, *jobs) == ShutdownRecord(
-        recent_start_times=(make.at(-20), make.at(0)),
+        recent_shutdown_times=(make.at(-20), make.at(0)),
         attempts=3,
         last_attempt_at=make.at(-20),
         last_attempt_job_name="worker-01-shutdown-3",

@@ -261,7 +261,7 @@ LOST_JOB_RECORD = {
     "inProgress": True,
     "jobLostReason": "JobDeleted",
     "claimUid": CLAIM_UID,
-    "recentStartTimes": [timestamp_at(-900), timestamp_at(-120)],
+    "recentShutdownTimes": [timestamp_at(-900), timestamp_at(-120)],
 }
 
 
@@ -303,12 +303,12 @@ def node_since(status, changed, created=-3600):
         ({"sentNoCommand": True, "claimUid": "other"}, {"end": "Failed"}, None, False),
         ({"sentNoCommand": True, "claimUid": CLAIM_UID, "unreachable": True}, {"end": "Failed"}, None, False),
         (LOST_JOB_RECORD, None, None, False),
-        ({**LOST_JOB_RECORD, "recentStartTimes": [timestamp_at(-121)]}, None, None, False),
-        ({**LOST_JOB_RECORD, "recentStartTimes": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
+        ({**LOST_JOB_RECORD, "recentShutdownTimes": [timestamp_at(-121)]}, None, None, False),
+        ({**LOST_JOB_RECORD, "recentShutdownTimes": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
         ({**LOST_JOB_RECORD, "inProgress": False}, None, None, True),
         ({**LOST_JOB_RECORD, "jobLostReason": ""}, None, None, True),
         ({**LOST_JOB_RECORD, "claimUid": "other"}, None, None, True),
-        ({**LOST_JOB_RECORD, "recentStartTimes": []}, None, None, True),
+        ({**LOST_JOB_RECORD, "recentShutdownTimes": []}, None, None, True),
     ],
 )
 def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(

@@ -12,12 +12,12 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 INVALID_VALUES = [None, "", " ", "-1", "²", "9" * 5000, "nan", "inf", "1e308", "[]", "true", 1.5, True, [], {}]
 INVALID_TIMES = ["9999-12-31T23:59:59Z", "0001-01-01T00:00:00Z", "2026-03-04T09:00:00"]
 CORRUPT_SHUTDOWN_RECORDS = [
-    '{"recentStartTimes":["2026-03-04T09:00:00"],"attempts":2.5,"lastAttemptAt":"2026-03-04T09:00:00"}',
-    '{"recentStartTimes":["9999-12-31T23:59:59Z","0001-01-01T00:00:00Z"],"lastAttemptAt":"9999-12-31T23:59:59Z"}',
-    '{"recentStartTimes":{"a":1},"attempts":1e999}',
-    '{"recentStartTimes":[null,7],"attempts":-7}',
+    '{"recentShutdownTimes":["2026-03-04T09:00:00"],"attempts":2.5,"lastAttemptAt":"2026-03-04T09:00:00"}',
+    '{"recentShutdownTimes":["9999-12-31T23:59:59Z","0001-01-01T00:00:00Z"],"lastAttemptAt":"9999-12-31T23:59:59Z"}',
+    '{"recentShutdownTimes":{"a":1},"attempts":1e999}',
+    '{"recentShutdownTimes":[null,7],"attempts":-7}',
     '{"attempts":' + "9" * 5000 + "}",
-    '{"recentStartTimes":[],"drainTimeout":"721h"}',
+    '{"recentShutdownTimes":[],"drainTimeout":"721h"}',
     "[" * 100_000,
     "[]",
     "null",
@@ -48,14 +48,14 @@ def test_valid_values_are_parsed():
 def test_corrupt_shutdown_record_reads_as_empty_and_stays_usable(make, settings, text):
     slot = make.slot(metadata={"annotations": {ShutdownRecord.annotation: text}})
     found = ShutdownRecord.read(slot)
-    assert found.recent_start_times == ()
+    assert found.recent_shutdown_times == ()
     assert found.attempts == 0
     assert found.last_attempt_at is None
     now = make.at(0)
     assert found.flapping_until(now, settings) is None
     text = found.started(now, timedelta(hours=1), "j", "").serialize()
     again = make.slot(metadata={"annotations": {ShutdownRecord.annotation: text}})
-    assert ShutdownRecord.read(again).recent_start_times == (now,)
+    assert ShutdownRecord.read(again).recent_shutdown_times == (now,)
 
 
 @pytest.mark.requirement("FAULT-101")

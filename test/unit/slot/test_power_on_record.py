@@ -29,7 +29,7 @@ def test_record_is_read_back_and_not_written_twice():
         '{"state": "Someone"}',
         '{"state": {}}',
         '{"state": "OnByOperator", "since": "9999-12-31T23:59:59Z"}',
-        '{"state": "OnByOperator", "nodeBootId": 1}',
+        '{"state": "OnByOperator", "previousBootId": 1}',
         '{"state": "OnByOperator", "immediateRestarts": 1e999}',
     ],
     ids=lambda text: text[:60],

@@ -11,6 +11,7 @@ from pydantic.alias_generators import to_camel
 import homelab_autoscaler
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.lifecycle.status.invalid_annotations import invalid_annotation_condition
+from homelab_autoscaler.slot.device_conflicts import SharedDevice, SharedDevices
 from homelab_autoscaler.slot.record import record_types
 
 TIME = "2026-03-04T09:00:00Z"
@@ -25,13 +26,13 @@ EXAMPLES = {
     "paused-timers": {"until": None, "remainingStartupTime": "5m0s", "nodeWait": {"since": TIME, "rebootUntil": TIME}},
     "pending-shutdown": {"claimUid": "c", "pendingSince": TIME, "completedAt": TIME, "carriedOver": True},
     "power-devices": {"digests": ["d"]},
-    "power-on-record": {"state": "ShutDown", "since": TIME, "nodeBootId": "n/b", "immediateRestarts": 1},
+    "power-on-record": {"state": "ShutDown", "since": TIME, "previousBootId": "n/b", "immediateRestarts": 1},
     "power-test": {"until": TIME, "previousClaimSource": "Manual", "startedBy": "ada"},
     "probe-record": {"request": "1", "startedAt": TIME, "outcome": "Passed", "powerState": "off", "watts": 0.0},
     "remembered-node": {"name": "n", "labels": {"a": "b"}, "taints": [{"key": "a", "effect": "NoSchedule"}]},
     "shared-devices": {"devices": [{"digest": "d", "otherSlotUid": "s"}]},
     "shed-claim": {"claimUid": "c", "call": "Manual", "expiresAt": None, "outsideWindow": True},
-    "shutdown-record": {"recentStartTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
+    "shutdown-record": {"recentShutdownTimes": [TIME], "jobName": "j", "inProgress": True, "drainTimeout": "30s"},
     "wake-backoff": {"outcomes": {"apps/1f": "Unused"}, "backoffs": {"apps/*": {"failures": 1, "until": TIME}}},
 }
 RECORDS = {key.partition("/")[2]: record_type for key, record_type in record_types().items()}
@@ -114,3 +115,9 @@ def test_every_record_class_is_found():
 @every_record
 def test_class_is_named_after_its_annotation(record_type):
     assert record_type.__name__ == record_type.annotation.partition("/")[2].title().replace("-", "")
+
+
+def test_invalid_shared_device_does_not_discard_the_other_entries():
+    record = SharedDevices.parse('{"devices":[{"digest":"a","otherSlotUid":"u"},{"digest":"b"},7]}')
+
+    assert record == SharedDevices((SharedDevice("a", "u"),))

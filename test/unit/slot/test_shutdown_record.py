@@ -43,7 +43,7 @@ def test_flapping_pause_is_not_shortened_when_old_shutdowns_expire(make):
 def test_reset_clears_attempts_and_keeps_shutdown_times(make):
     record = ShutdownRecord().started(make.now, HOUR, "j", "").with_attempt(make.now, 3)
     assert record.with_attempts_reset() == ShutdownRecord(
-        recent_start_times=(make.now,), job_name="j", in_progress=True
+        recent_shutdown_times=(make.now,), job_name="j", in_progress=True
     )
 
 
@@ -83,13 +83,13 @@ def test_future_timestamps_do_not_delay_shutdown(make):
         record = record.started(future + timedelta(seconds=number), HOUR, "job", "uid")
     assert record.flapping_until(future + timedelta(seconds=9), SETTINGS) is not None
     assert record.flapping_until(make.now, SETTINGS) is None
-    assert record.started(make.now, HOUR, "job", "uid").recent_start_times == (make.now,)
+    assert record.started(make.now, HOUR, "job", "uid").recent_shutdown_times == (make.now,)
     assert next_attempt_or_retry_at(3, future, make.now, SETTINGS) == 1
 
 
 def test_every_field_is_stored_under_its_name_and_empty_fields_are_left_out():
     stored = {
-        "recentStartTimes": ["2026-03-04T09:00:00Z"],
+        "recentShutdownTimes": ["2026-03-04T09:00:00Z"],
         "jobName": "j",
         "claimUid": "uid-c",
         "inProgress": True,
@@ -121,23 +121,25 @@ def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, claim_uid,
 
 @pytest.mark.parametrize("unreachable", [False, True])
 def test_job_that_reached_no_machine_is_not_counted_as_shutdown(make, unreachable):
-    record = ShutdownRecord(recent_start_times=(make.at(-20), make.at(-10)), in_progress=True).ended(
+    record = ShutdownRecord(recent_shutdown_times=(make.at(-20), make.at(-10)), in_progress=True).ended(
         make.now, unreachable=unreachable
     )
     start_times = (make.at(-20),) if unreachable else (make.at(-20), make.at(-10))
-    assert record == ShutdownRecord(recent_start_times=start_times, ended_at=make.now, unreachable=unreachable)
+    assert record == ShutdownRecord(recent_shutdown_times=start_times, ended_at=make.now, unreachable=unreachable)
 
 
 @pytest.mark.parametrize(("before", "after"), [(0, 0), (1, 0), (3, 2)])
 def test_job_that_never_ran_is_not_counted(make, before, after):
     """Undoing an attempt lowers the count from `before` to `after`. A rollback also drops the last start time."""
     start_times = (make.at(-20), make.at(-10))
-    record = ShutdownRecord(recent_start_times=start_times, job_name="j", in_progress=True).with_attempt(
+    record = ShutdownRecord(recent_shutdown_times=start_times, job_name="j", in_progress=True).with_attempt(
         make.now, before
     )
     expected = ShutdownRecord(attempts=after, last_attempt_at=make.now if after else None)
-    assert record.without_attempt() == replace(expected, recent_start_times=start_times, job_name="j", in_progress=True)
-    assert record.rolled_back("j") == replace(expected, recent_start_times=(make.at(-20),))
+    assert record.without_attempt() == replace(
+        expected, recent_shutdown_times=start_times, job_name="j", in_progress=True
+    )
+    assert record.rolled_back("j") == replace(expected, recent_shutdown_times=(make.at(-20),))
     assert record.rolled_back("other") == record
     assert record.aborted() == replace(record, in_progress=False)
 
@@ -151,15 +153,15 @@ def test_attempts_of_earlier_jobs_stay_counted(job, counted):
 @pytest.mark.parametrize(("first", "counts"), [(-3599, True), (-3600, False), (-3601, False)])
 def test_shutdown_counts_toward_flapping_for_less_than_one_hour(make, first, counts):
     """Six shutdowns within one hour cause a 30-minute pause. The oldest of the six started at `first`."""
-    record = ShutdownRecord(recent_start_times=(make.at(first), *[make.now] * 4))
-    assert len(record.started(make.now, HOUR, "j", "").recent_start_times) == (6 if counts else 5)
-    record = replace(record, recent_start_times=(*record.recent_start_times, make.now))
+    record = ShutdownRecord(recent_shutdown_times=(make.at(first), *[make.now] * 4))
+    assert len(record.started(make.now, HOUR, "j", "").recent_shutdown_times) == (6 if counts else 5)
+    record = replace(record, recent_shutdown_times=(*record.recent_shutdown_times, make.now))
     assert record.flapping_until(make.now, SETTINGS) == (make.at(1800) if counts else None)
     assert record.flapping_until(make.at(1801), SETTINGS) is None
 
 
 def test_more_shutdowns_than_limit_also_cause_pause(make):
-    assert ShutdownRecord(recent_start_times=(make.now,) * 7).flapping_until(make.now, SETTINGS) == make.at(1800)
+    assert ShutdownRecord(recent_shutdown_times=(make.now,) * 7).flapping_until(make.now, SETTINGS) == make.at(1800)
 
 
 @pytest.mark.parametrize("attempts", [3, 4])

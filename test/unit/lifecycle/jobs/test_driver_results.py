@@ -44,7 +44,7 @@ def test_only_confirmed_result_reports_power_state():
 def test_unreachable_shutdown_is_not_counted_and_message_is_kept_per_claim():
     opened = ShutdownRecord().started(NOW, timedelta(hours=1), "m-shutdown-1", "claim")
     ended = opened.ended(NOW, sent_no_command=True, unreachable=True, last_error="no response: ssh")
-    assert ended.recent_start_times == ()
+    assert ended.recent_shutdown_times == ()
     parsed = ShutdownRecord.parse(ended.serialize())
     assert parsed == ended
     assert "could not reach the machine (no response: ssh)" in wording.describe_unconfirmed_shutdown(parsed)
@@ -54,7 +54,7 @@ def test_unreachable_shutdown_is_not_counted_and_message_is_kept_per_claim():
     other_claim = parsed.started(NOW, timedelta(hours=1), "m-shutdown-2", "another")
     assert other_claim.unreachable is False
     assert other_claim.last_error == ""
-    assert len(other_claim.recent_start_times) == 1
+    assert len(other_claim.recent_shutdown_times) == 1
 
 
 @pytest.mark.parametrize(

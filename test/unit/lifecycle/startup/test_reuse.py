@@ -74,7 +74,7 @@ CASES = {
         0,
     ),
     "later shutdown Job": ({"jobs": [startup_job(), make.job("shutdown", "Complete", created=1)]}, None),
-    "later shutdown began": ({"slot": slot(ShutdownRecord.annotation, recentStartTimes=[timestamp_at(1)])}, None),
+    "later shutdown began": ({"slot": slot(ShutdownRecord.annotation, recentShutdownTimes=[timestamp_at(1)])}, None),
     "later shutdown succeeded": (
         {"slot": slot(PendingShutdown.annotation, pendingSince=timestamp_at(0), completedAt=timestamp_at(1))},
         None,
