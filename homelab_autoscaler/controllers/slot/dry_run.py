@@ -100,7 +100,7 @@ class _Prediction:
         if self._snapshot.is_reclaimed:
             self._follow_reclaim()
         if not self._snapshot.is_reclaimed:
-            for claim in [claim for claim in self._snapshot.claims if claim.active]:
+            for claim in [entry for entry in self._snapshot.claims if entry.active]:
                 self._follow_claim(claim)
             self._clean_up_powered_off()
             self._add_due_claim()
@@ -130,10 +130,8 @@ class _Prediction:
                 return_annotations(snapshot, returned_at, timedelta(seconds=self._deps.settings.return_grace))
             )
         returned = replace(self._snapshot, reclaim=None)
-        has_request = self._deps.operator.schedules.due_request(returned) or any(
-            c.wants_machine for c in returned.claims
-        )
-        if has_request or returned_at is not None:
+        has_claim = any(claim.wants_machine for claim in returned.claims)
+        if has_claim or self._deps.operator.schedules.due_request(returned) or returned_at is not None:
             self._snapshot = returned
 
     def _follow_claim(self, claim: NodeClaim) -> None:
