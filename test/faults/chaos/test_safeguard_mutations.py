@@ -13,6 +13,7 @@ from harness.faults.injector import Fault, WritePoint
 from harness.faults.plans import Plan
 from harness.scenarios.result import CANARY_PASSWORD
 
+from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_autoscaler.claim.status import ClaimStatusWriter
 from homelab_autoscaler.controllers.claim import active as active_claim
@@ -32,7 +33,7 @@ pytestmark = pytest.mark.faults
 
 JOB_CREATED = WritePoint("POST jobs")
 CLAIM_ENDED = WritePoint("DELETE nodeclaims/lab-m-claim1")
-TOKEN_PATH = "/spec/template/metadata/annotations/infra.homecluster.dev~1released"
+TOKEN_PATH = "/spec/template/metadata/annotations/" + names.ANNOTATION_UNSUSPEND_TOKEN.replace("/", "~1")
 UNSUSPEND_OP = {"op": "replace", "path": "/spec/suspend", "value": False}
 
 

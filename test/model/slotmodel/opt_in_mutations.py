@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from homelab_autoscaler.controllers.claim import active
-from homelab_autoscaler.controllers.demand import idle
+from homelab_autoscaler.controllers.demand.intent import DemandIntent
 from homelab_autoscaler.controllers.slot import maintenance, next_claim
 from homelab_autoscaler.demand import idle as idle_plan
 from homelab_autoscaler.lifecycle import intent
@@ -72,7 +72,7 @@ OPT_IN_MUTATIONS = {
         expected_violation="although a pod needs",
     ),
     "a pod that arrives after an idle release gets a successor claim": Mutation(
-        override(idle, "_find_requester", lambda *_, **__: ""),
+        override(DemandIntent, "_find_requester", lambda *_, **__: ""),
         IDLE,
         intents=1,
         faults=0,
