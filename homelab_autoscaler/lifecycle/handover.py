@@ -67,7 +67,9 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     if slot.spec.paused or operator.schedule_objection(snapshot, None):
         return None
     intents = inputs.intents(slot_controller_only=slot_controller_only)
-    return next(filter(None, (intent.request or intent.successor for intent in intents)), None)
+    may_hand_over = not slot_controller_only and (snapshot.owning_claim is not None or snapshot.may_be_running)
+    requests = (intent.request or (intent.successor if may_hand_over else None) for intent in intents)
+    return next(filter(None, requests), None)
 
 
 def successor_due_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:

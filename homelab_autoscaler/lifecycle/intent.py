@@ -44,7 +44,7 @@ class Intent:
 
     Attributes:
         request: The claim to create once the slot has no active claim. It also keeps a running machine on.
-        successor: The claim that keeps a running machine on when its claim ends. It never starts a machine.
+        successor: The claim to create instead of shutting the machine down. It is ignored for a machine that is off.
         release: Ends the slot's owning claim, whichever source created it.
         recheck_at: When the passing of time may change the answer.
     """

@@ -39,9 +39,8 @@ log = structlog.get_logger(__name__)
 
 def record_requests(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
     """Update the slot's `manual-request` and `shed-claim` annotations. An invalid value is removed."""
-    snapshot = (
-        deps.uncached_snapshots.read(*cached.key) if _annotation_changes(cached, deps.settings, deps.operator) else None
-    )
+    is_outdated = _annotation_changes(cached, deps.settings, deps.operator)
+    snapshot = deps.uncached_snapshots.read(*cached.key) if is_outdated else None
     if snapshot is None:
         return CONTINUE
     changes = _annotation_changes(snapshot, deps.settings, deps.operator)
@@ -82,9 +81,8 @@ def claim_if_requested(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     """Claim a machine for a manual request, a shed claim or a source without a controller. Report any backoff."""
     if any(claim.active for claim in snapshot.claims):
         return CONTINUE
-    request = handover.find_successor_request(
-        IntentInput(snapshot, deps.settings, deps.operator), slot_controller_only=True
-    )
+    inputs = IntentInput(snapshot, deps.settings, deps.operator)
+    request = handover.find_successor_request(inputs, slot_controller_only=True)
     if request is None:
         return CONTINUE
     if hand_over(deps, snapshot):

@@ -21,6 +21,7 @@ pytestmark = pytest.mark.faults
 
 BACKUP = AUTOSCALER  # A source of its own would need a change of the CRD.
 BACKUP_UNTIL = "example.org/backup-until"
+KEEP_RUNNING = "example.org/keep-running"
 
 
 def backup_intent(inputs):
@@ -28,6 +29,8 @@ def backup_intent(inputs):
     text = snapshot.slot.metadata.annotations.get(BACKUP_UNTIL)
     if text and snapshot.now < (until := datetime.fromisoformat(text)):
         return Intent(request=ClaimRequest(BACKUP), recheck_at=until)
+    if KEEP_RUNNING in snapshot.slot.metadata.annotations:
+        return Intent(successor=ClaimRequest(BACKUP))
     if claim is not None and source_of(claim) is BACKUP:
         return Intent(release=Release(Reason.EXPIRED, "the backup has ended"))
     return Intent()
@@ -92,6 +95,17 @@ def test_expiring_claim_hands_its_machine_over_as_explain_predicts(cluster):
     prediction = expiry.describe_expiry(snapshot, snapshot.owning_claim, claim.spec.expires_at, Settings())
     assert "stays on, because Cluster Autoscaler requests it then" in prediction
     cluster.until("handed over", lambda: ready_calls(cluster) == [BACKUP.call])
+    assert job_commands(cluster) == ["on"]
+
+
+def test_successor_keeps_a_running_machine_on_but_starts_none(cluster):
+    cluster.annotate(cluster.slot(), {KEEP_RUNNING: "true"})
+    restart(cluster, dry_run=True)
+    assert cluster.condition(cluster.slot(), "Waiting") is None
+    restart(cluster, dry_run=False)
+    assert cluster.claims() == []
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=40))
+    cluster.until("handed over", lambda: ready_calls(cluster) == [BACKUP.call], within=60)
     assert job_commands(cluster) == ["on"]
 
 
