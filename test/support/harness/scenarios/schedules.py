@@ -175,12 +175,14 @@ def window_opens_while_reclaimed(pool: PoolClient, machine: str) -> None:
     That does not end the reclaim. The machine is claimed only after its owner returns it.
     """
     schedule = ScheduleClient(pool)
+    schedule.define(machine, ALWAYS_OPEN, override=schedule.override_text(LONG_OVERRIDE, is_open=False))
+    pool.settle()
     pool.reclaim(machine)
-    schedule.define(machine, ALWAYS_OPEN)
     pool.until(
         "the schedule is disabled", lambda: schedule.condition_reason("Scheduled") == "EmergencyReclaimDisabledSchedule"
     )
     schedule.change(schedule={"enabled": True})
+    schedule.set_override(None)
     pool.until("reclaimed", lambda: schedule.condition_reason("Scheduled") == "EmergencyReclaim")
     pool.settle()
     pool.return_machine(machine)
