@@ -7,10 +7,11 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import PowerState
-from homelab_autoscaler.claim.attempts import is_exhausted
+from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_test import is_under_test
@@ -31,6 +32,7 @@ class ObstacleKind(Enum):
 
     DELETING = auto()
     RECLAIMED = auto()
+    KEPT_OFF = auto()
     POWER_CUT = auto()
     CLAIMED = auto()
     POWER_CYCLE_TEST = auto()
@@ -59,10 +61,12 @@ class Obstacle:
     Attributes:
         kind: The machine-readable reason.
         message: The text for users. It is shown after the slot's name and a colon.
+        until: When the obstacle ends without a change of any object, or None. Check again at that time.
     """
 
     kind: ObstacleKind
     message: str
+    until: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,12 +104,23 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.DELETING, "it is being deleted")
     if inputs.reclaimed:
         yield Obstacle(ObstacleKind.RECLAIMED, "it is reclaimed by its owner")
+    if keep_off := find_keep_off(slot, now):
+        yield Obstacle(ObstacleKind.KEPT_OFF, f"it is {keep_off.description}", keep_off.until)
     yield from _power_cut_obstacles(inputs)
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active
     )
     if is_under_test(slot):
         yield Obstacle(ObstacleKind.POWER_CYCLE_TEST, "a power test is running")
+    yield from _spec_obstacles(inputs)
+    if is_exhausted(slot.status.last_claim, now, settings):
+        until = exhausted_until(slot.status.last_claim, settings)
+        yield Obstacle(ObstacleKind.EXHAUSTED, "too many of its boots failed in a row", until)
+    yield from _power_obstacles(inputs)
+
+
+def _spec_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
+    slot = inputs.slot
     if slot.spec.paused:
         yield Obstacle(ObstacleKind.PAUSED, "it is paused (spec.paused)")
     if inputs.conflicting_slots:
@@ -118,9 +133,6 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(ObstacleKind.SHARED_DEVICE, f"its {inputs.lost_device.problem}")
     if slot.spec.unsupported_reason:
         yield Obstacle(ObstacleKind.NEWER_SCHEMA, f"its spec cannot be read ({slot.spec.unsupported_reason})")
-    if is_exhausted(slot.status.last_claim, now, settings):
-        yield Obstacle(ObstacleKind.EXHAUSTED, "too many of its boots failed in a row")
-    yield from _power_obstacles(inputs)
 
 
 def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:

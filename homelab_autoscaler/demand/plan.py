@@ -24,7 +24,7 @@ from homelab_autoscaler.claim.availability import (
     is_ready_for_handover,
 )
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.ranking import exhaustion_ends_at, slot_rank
+from homelab_autoscaler.claim.ranking import slot_rank
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
 from homelab_autoscaler.demand.backoff import (
     backoff_rejection,
@@ -379,7 +379,7 @@ class WakePlanner:
             return reason
         for obstacle in find_obstacles(inputs, now, self._settings):
             if not (is_running and obstacle.kind in IGNORED_IN_HANDOVER):
-                self._recheck(exhaustion_ends_at(slot, now, self._settings))
+                self._recheck(obstacle.until)
                 return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
         return self._find_wait(slot, is_running=is_running)
 

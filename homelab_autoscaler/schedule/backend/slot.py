@@ -24,7 +24,7 @@ from homelab_api.fivespot.v1beta1 import (
 )
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
-from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff, exhausted_until
+from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
 from homelab_autoscaler.claim.sources import SCHEDULE
@@ -346,10 +346,8 @@ def _find_claim_blocker(inputs: IntentInput) -> BackendResult | None:
     for obstacle in find_obstacles(state, snapshot.now, inputs.settings):
         if powered_on and obstacle.kind in _IGNORED_WHILE_ON:
             continue
-        last = snapshot.slot.status.last_claim
-        requeue_at = exhausted_until(last, inputs.settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
         reason = _OBSTACLE_REASONS.get(obstacle.kind, MachineReason.SLOT_BUSY)
-        return _waiting(reason, f"slot {snapshot.slot.name} is not available: {obstacle.message}", requeue_at)
+        return _waiting(reason, f"slot {snapshot.slot.name} is not available: {obstacle.message}", obstacle.until)
     return _failure_backoff(snapshot.slot, snapshot.now)
 
 

@@ -1,0 +1,58 @@
+"""Keep off: a user's request that nothing powers a machine on, for a time or until the user ends it.
+
+`spec.paused` cannot serve, because it has no end and no author, and GitOps tools revert it. See docs/design/claims.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final, Self
+
+from homelab_api import names
+from homelab_api.conditions import sanitize_message
+from homelab_api.meta import format_time
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.record import Record, Text, Time
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node
+
+_MAX_NAME_LENGTH: Final = 100
+"""Maximum number of characters of `by` that a message quotes."""
+
+
+@dataclass(frozen=True)
+class KeepOff(Record):
+    """Set by users to release a machine's claim and allow no new one. The value can also be only a time, or `{}`."""
+
+    annotation = f"{names.GROUP}/keep-off"
+    strict = True
+
+    until: Time | None = None
+    """The end. Without it, the machine is kept off until the annotation is removed."""
+    by: Text = ""
+    """Who requested it. This is not verified."""
+
+    @classmethod
+    def if_unreadable(cls) -> Self:
+        """An unreadable value keeps the machine off until it is corrected or removed."""
+        return cls()
+
+    @classmethod
+    def decode(cls, text: str) -> Any:
+        """Also accept the short form, which is only the end time."""
+        return {"until": text} if annotation_values.read_time(text) else super().decode(text)
+
+    @property
+    def description(self) -> str:
+        """The words after "the machine is", such as `kept off by alice until 2026-03-04T18:00:00Z`."""
+        name = sanitize_message(self.by, _MAX_NAME_LENGTH) or "a user"
+        return f"kept off by {name} until {format_time(self.until) if self.until else 'further notice'}"
+
+
+def find_keep_off(slot: Node, now: datetime) -> KeepOff | None:
+    """Return the slot's record if it is in effect now, otherwise None."""
+    record = KeepOff.read(slot)
+    return record if record is not None and (record.until is None or now < record.until) else None
