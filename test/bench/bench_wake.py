@@ -22,7 +22,6 @@ from homelab_simulation.demo import pool
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.client import HttpClient
 from kube_sandbox.kubeconfig import read_kubeconfig
-from kube_sandbox.testing.backends import ASSETS_ENV
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,9 +41,7 @@ TIMEOUT = 120
 
 def start(cluster: ObservedCluster) -> None:
     """Create the pools, and start the scheduler, the operator and the autoscaler."""
-    kubeconfig = f"--kubeconfig={cluster.kubeconfig}"
-    scheduler = str(Path(os.environ[ASSETS_ENV]) / "kube-scheduler")
-    cluster.children.start_command("scheduler", [scheduler, kubeconfig, "--leader-elect=false", "--secure-port=0"])
+    cluster.start_component("kube-scheduler")
     for name, spec in POOLS.items():
         group = pool.group(PODS, 1.0, name)
         group["spec"] |= spec
@@ -57,7 +54,7 @@ def start(cluster: ObservedCluster) -> None:
         config[key] = str(cluster.directory / entry)
         Path(config[key]).write_bytes(cluster.client_certificate().decode_entry(entry))
     (cluster.directory / "cloud-config.yaml").write_text(json.dumps(config))
-    flags = [kubeconfig, f"--cloud-config={cluster.directory / 'cloud-config.yaml'}"]
+    flags = [f"--kubeconfig={cluster.kubeconfig}", f"--cloud-config={cluster.directory / 'cloud-config.yaml'}"]
     cluster.children.start("autoscaler", flags, module="homelab_simulation.autoscaler")
     until(lambda: all(slot.status.phase == "off" for slot in cluster.client.list(Node).items), every=1)
     time.sleep(5)  # The autoscaler has no readiness endpoint.

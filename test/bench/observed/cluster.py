@@ -26,6 +26,8 @@ from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
+from kube_sandbox.cluster.simulators import AttachedSimulators, SimulatorOptions
+from kube_sandbox.kubeconfig import read_kubeconfig
 from kube_sandbox.net import free_port
 from kube_sandbox.testing.backends import ASSETS_ENV
 from kube_sandbox.testing.envtest import real_api_server
@@ -34,6 +36,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from homelab_api.meta import JsonObject
+    from homelab_simulation.machines.companion import MachineRoom
+    from kube_sandbox.kubelet.node_agent import NodeSpec
 
 _GRPC_SERVICE = "homelab-autoscaler-grpc"
 GRPC_FLAGS = ("--grpc-host=127.0.0.1", f"--grpc-service={_GRPC_SERVICE}", "--metrics-address=")
@@ -93,6 +97,20 @@ class ObservedCluster:
         for body in definitions():
             self.client.create_json(CustomResourceDefinition, body, None)
         until(lambda: all(crd.established for crd in self.client.list(CustomResourceDefinition).items))
+
+    def start_component(self, name: str, *flags: str) -> None:
+        """Start the real `kube-scheduler` or `kube-controller-manager` of KUBEBUILDER_ASSETS."""
+        program = str(Path(os.environ[ASSETS_ENV]) / name)
+        ours = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0"]
+        self.children.start_command(name, [program, *ours, *flags])
+
+    def kubelets(self, room: MachineRoom, *always_on: NodeSpec) -> AttachedSimulators:
+        """Return an async context that runs the machines, the nodes that stay on, and a node for the power Jobs.
+
+        The real scheduler and controller manager must run too. Blocking calls inside the context stop the kubelets.
+        """
+        options = SimulatorOptions(controllers=False, scheduler=False, nodes=always_on, companions=(room,))
+        return AttachedSimulators(read_kubeconfig(self.kubeconfig), options)
 
     def start_manager(self, *flags: str) -> None:
         """Start the operator, and wait until it is the leader and its caches are synced."""
@@ -162,7 +180,7 @@ class ObservedCluster:
 
 @contextmanager
 def real_cluster() -> Iterator[ObservedCluster]:
-    """Run the etcd and kube-apiserver of KUBEBUILDER_ASSETS. There are no controllers and no kubelets."""
+    """Run the etcd and kube-apiserver of KUBEBUILDER_ASSETS, without the other components."""
     with (
         tempfile.TemporaryDirectory(prefix="bench-") as name,
         real_api_server(Path(os.environ[ASSETS_ENV])) as server,
