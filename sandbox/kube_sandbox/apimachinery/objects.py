@@ -13,6 +13,8 @@ ObjectKey = tuple[str, str]
 """(namespace, name). The namespace is empty for a cluster-scoped object."""
 
 FINISHED_PHASES: Final = frozenset({"Succeeded", "Failed"})
+TEMPLATE_GENERATION: Final = "deprecated.daemonset.template.generation"
+"""The annotation in which the API server counts the changes of a DaemonSet's pod template."""
 
 
 def metadata(obj: JsonObject) -> JsonObject:

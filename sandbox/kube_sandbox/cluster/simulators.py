@@ -22,6 +22,7 @@ from kube_sandbox.client import HttpClient
 from kube_sandbox.clock import SystemSandboxClock
 from kube_sandbox.cluster.companions import CompanionContext
 from kube_sandbox.cluster.timings import Timings
+from kube_sandbox.controllers.daemon_set import DaemonSetController
 from kube_sandbox.controllers.disruption import DisruptionController
 from kube_sandbox.controllers.garbage_collector import GarbageCollector
 from kube_sandbox.controllers.job import JobController
@@ -165,6 +166,7 @@ class Simulators:
             DisruptionController(client("disruption-controller"), *shared),
             ReplicaSetController(client("replicaset-controller"), *shared),
             DeploymentController(client("deployment-controller"), *shared),
+            DaemonSetController(client("daemon-set-controller"), *shared),
         )
 
     def _host_kubelet(self) -> Kubelet:

@@ -50,13 +50,14 @@ class ReplicaSetController(Controller[ObjectKey]):
         replica_set = self._replica_sets.get(key)
         if replica_set is None or objects.is_deleting(replica_set):
             return None
-        pods = _controlled_by(self._pods.items(), replica_set)
+        pods = controlled_by(self._pods.items(), replica_set)
         active = [pod for pod in pods if not objects.is_finished_pod(pod) and not objects.is_deleting(pod)]
         desired = int(objects.spec(replica_set).get("replicas", 1))
         if desired > len(active) and not await self.refresh_and_check_unchanged(self._replica_sets, replica_set):
             return _STALE_CACHE_RETRY_SECONDS
         for _ in range(desired - len(active)):
-            pod = await self._create_pod(replica_set)
+            pod = await create_pod(self, replica_set, objects.spec(replica_set)["template"])
+            self._pods.observe(pod)
             active.append(pod)
         # If there are too many pods, delete the unscheduled and unready ones first.
         active.sort(key=lambda pod: (objects.condition_is(pod, "Ready"), bool(objects.spec(pod).get("nodeName"))))
@@ -72,25 +73,8 @@ class ReplicaSetController(Controller[ObjectKey]):
             "availableReplicas": ready,
             "observedGeneration": objects.metadata(replica_set).get("generation"),
         }
-        await _write_status(self.client, REPLICA_SETS, replica_set, status)
+        await write_status(self.client, REPLICA_SETS, replica_set, status)
         return None
-
-    async def _create_pod(self, owner: JsonObject) -> JsonObject:
-        namespace, name = objects.key(owner)
-        template = objects.spec(owner)["template"]
-        template_meta = objects.metadata(template)
-        meta = {
-            "generateName": f"{name}-",
-            "namespace": namespace,
-            "labels": template_meta.get("labels") or {},
-            "annotations": template_meta.get("annotations") or {},
-            "ownerReferences": [_owner_reference(owner)],
-        }
-        body = {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": template["spec"]}
-        pod = await self.client.create(resources.path(resources.PODS, namespace), body)
-        self._pods.observe(pod)
-        await self.events.record(owner, "Normal", "SuccessfulCreate", f"Created pod: {objects.name(pod)}")
-        return pod
 
 
 class DeploymentController(Controller[ObjectKey]):
@@ -120,7 +104,7 @@ class DeploymentController(Controller[ObjectKey]):
             return None
         desired = int(objects.spec(deployment).get("replicas", 1))
         current_name = f"{key[1]}-{template_hash(objects.spec(deployment)['template'])}"
-        owned = {objects.name(item): item for item in _controlled_by(self._replica_sets.items(), deployment)}
+        owned = {objects.name(item): item for item in controlled_by(self._replica_sets.items(), deployment)}
         if current_name not in owned and not await self.refresh_and_check_unchanged(self._deployments, deployment):
             return _STALE_CACHE_RETRY_SECONDS
         current = owned.pop(current_name, None)
@@ -139,7 +123,7 @@ class DeploymentController(Controller[ObjectKey]):
             if available >= desired or not objects.status(old).get("availableReplicas"):
                 await self._scale(deployment, old, replicas=0)
         total = sum(int(objects.status(item).get("replicas") or 0) for item in (current, *old_replica_sets))
-        await _write_status(self.client, DEPLOYMENTS, deployment, self._status(deployment, current, total, desired))
+        await write_status(self.client, DEPLOYMENTS, deployment, self._status(deployment, current, total, desired))
         return None
 
     def _status(self, deployment: JsonObject, current: JsonObject, total: int, desired: int) -> JsonObject:
@@ -268,7 +252,24 @@ def template_hash(template: JsonObject) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:10]
 
 
-def _controlled_by(items: list[JsonObject], owner: JsonObject) -> list[JsonObject]:
+async def create_pod(controller: Controller[ObjectKey], owner: JsonObject, template: JsonObject) -> JsonObject:
+    """Create a pod from a template, and record an Event on its owner."""
+    namespace, name = objects.key(owner)
+    meta = {
+        "generateName": f"{name}-",
+        "namespace": namespace,
+        "labels": objects.labels(template),
+        "annotations": objects.annotations(template),
+        "ownerReferences": [_owner_reference(owner)],
+    }
+    body = {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": template["spec"]}
+    pod = await controller.client.create(resources.path(resources.PODS, namespace), body)
+    await controller.events.record(owner, "Normal", "SuccessfulCreate", f"Created pod: {objects.name(pod)}")
+    return pod
+
+
+def controlled_by(items: list[JsonObject], owner: JsonObject) -> list[JsonObject]:
+    """Return the items whose controller is `owner`."""
     uid = objects.uid(owner)
     return [item for item in items if (objects.controller_of(item) or {}).get("uid") == uid]
 
@@ -284,7 +285,7 @@ def _owner_reference(owner: JsonObject) -> JsonObject:
     }
 
 
-async def _write_status(client: ApiClient, info: ResourceInfo, obj: JsonObject, status: JsonObject) -> None:
+async def write_status(client: ApiClient, info: ResourceInfo, obj: JsonObject, status: JsonObject) -> None:
     """Patch the status if it changed. A missing field counts as 0, because the server omits most counts of 0."""
     before = objects.status(obj)
     if any(before.get(field, 0) != value for field, value in status.items()):

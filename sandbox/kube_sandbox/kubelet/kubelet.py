@@ -70,6 +70,7 @@ class Kubelet:
         self._pods.on_change(self._pod_changed)
         self._workers: dict[str, PodWorker] = {}  # By pod UID.
         self._task_group: asyncio.TaskGroup | None = None
+        self._shutting_down = False
 
     async def run(self) -> None:
         """Register the node, then run until cancelled."""
@@ -93,10 +94,13 @@ class Kubelet:
         """Whether the kubelet is hung."""
         return self._gate.closed
 
-    async def report_shutdown(self) -> None:
-        """Post Ready=False, as a kubelet does during a graceful node shutdown."""
+    async def shut_down(self) -> None:
+        """Begin a graceful node shutdown: post Ready=False, stop all pods and start no new ones."""
+        self._shutting_down = True
         self.agent.set_ready(ready=False, reason="KubeletNotReady", message="node is shutting down")
         await self.agent.post_status()
+        for worker in self._workers.values():
+            worker.stop_for_shutdown()
 
     def _pod_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
         if new is None:
@@ -107,6 +111,8 @@ class Kubelet:
         worker = self._workers.get(objects.uid(new))
         if worker is not None:
             worker.update(new)
+            return
+        if self._shutting_down:
             return
         assert self._task_group is not None, "pod events only arrive while the kubelet is running"
         worker = PodWorker(new, self._worker_context)

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _DEADLINE_EXCEEDED_MESSAGE: Final = "Pod was active on the node longer than the specified deadline"
+_SHUTDOWN_STATUS: Final = {"reason": "Terminated", "message": "The pod was stopped because the node is shutting down."}
 _FORCE_DELETE_GRACE: Final = 2.0
 """Grace period in seconds for the containers of a force-deleted pod, as in the real kubelet."""
 _MAX_BACKOFF_FACTOR: Final = 30
@@ -59,6 +60,7 @@ class PodWorker:
         self._rebooted = False  # A container of this pod ran before the machine rebooted.
         # The `reason` and `message` for the final status, if the pod exceeded its activeDeadlineSeconds.
         self._deadline_failure: JsonObject = {}
+        self._shutdown_status: JsonObject = {}  # The same, if the node shuts down.
         self._running_containers: dict[str, RunningContainer] = {}
         spec = objects.spec(pod)
         self._restart_policy = str(spec.get("restartPolicy") or "Always")
@@ -100,6 +102,15 @@ class PodWorker:
         self._object_gone = True
         self._changed.set()
 
+    def stop_for_shutdown(self) -> None:
+        """Stop the containers for good. The pod succeeds or fails according to their exit codes."""
+        self._shutdown_status = _SHUTDOWN_STATUS
+        self._changed.set()
+
+    @property
+    def _must_stop(self) -> bool:
+        return self._object_gone or objects.is_deleting(self._pod) or bool(self._shutdown_status)
+
     async def run(self) -> None:
         """Run the pod, and return once its object is gone and its files are cleaned up."""
         if not objects.is_finished_pod(self._pod):
@@ -116,7 +127,7 @@ class PodWorker:
         try:
             await asyncio.wait({containers_task, termination}, return_when=asyncio.FIRST_COMPLETED)
             if termination.done() and not containers_task.done():
-                if not (self._object_gone or objects.is_deleting(self._pod)):
+                if not self._must_stop:
                     self._deadline_failure = {"reason": "DeadlineExceeded", "message": _DEADLINE_EXCEEDED_MESSAGE}
                 await self._stop(containers_task)
             if not containers_task.cancelled():
@@ -127,11 +138,11 @@ class PodWorker:
             await asyncio.gather(termination, containers_task, return_exceptions=True)
 
     async def _wait_for_termination(self) -> None:
-        """Wait until the pod is terminating, is gone, or has exceeded its activeDeadlineSeconds."""
+        """Wait until the pod must stop or has exceeded its activeDeadlineSeconds."""
         seconds = objects.spec(self._pod).get("activeDeadlineSeconds")
         deadline = asyncio.ensure_future(self._context.clock.sleep(float(seconds))) if seconds is not None else None
         try:
-            while not (self._object_gone or objects.is_deleting(self._pod)):
+            while not self._must_stop:
                 self._changed.clear()
                 change = asyncio.ensure_future(self._changed.wait())
                 try:
@@ -341,8 +352,10 @@ class PodWorker:
                 address=self._context.address,
                 now=self._context.clock.now(),
             )
+            if final:
+                body |= self._deadline_failure or self._shutdown_status
             # The UID keeps the patch from changing a new pod with the same name.
-            patch = {"metadata": {"uid": self.uid}, "status": {**body, **(self._deadline_failure if final else {})}}
+            patch = {"metadata": {"uid": self.uid}, "status": body}
             path = resources.path(resources.PODS, *objects.key(self._pod), sub="status")
             await self._patch_with_retry(path, patch)
 

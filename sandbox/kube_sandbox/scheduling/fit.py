@@ -32,7 +32,7 @@ def unfit_reasons(pod: JsonObject, state: NodeState) -> list[str]:
     if blocking is not None:
         value = f": {blocking['value']}" if blocking.get("value") else ": "
         return [f"node(s) had untolerated taint {{{blocking['key']}{value}}}"]
-    if not _matches_node_affinity(pod, node):
+    if not matches_node_affinity(pod, node):
         return ["node(s) didn't match Pod's node affinity/selector"]
     if (ports := _host_ports(pod)) and any(ports & _host_ports(other) for other in state.pods):
         return ["node(s) didn't have free ports for the requested pod ports"]
@@ -80,7 +80,7 @@ def _spread_reasons(pod: JsonObject, node: JsonObject, states: Sequence[NodeStat
 
 
 def _is_counted_for_spread(constraint: JsonObject, pod: JsonObject, node: JsonObject) -> bool:
-    if constraint.get("nodeAffinityPolicy") != "Ignore" and not _matches_node_affinity(pod, node):
+    if constraint.get("nodeAffinityPolicy") != "Ignore" and not matches_node_affinity(pod, node):
         return False
     return constraint.get("nodeTaintsPolicy") != "Honor" or _blocking_taint(pod, node) is None
 
@@ -131,7 +131,8 @@ def _required(pod: JsonObject, kind: str) -> Any:
     return affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
 
 
-def _matches_node_affinity(pod: JsonObject, node: JsonObject) -> bool:
+def matches_node_affinity(pod: JsonObject, node: JsonObject) -> bool:
+    """Return whether the pod's node selector and required node affinity match the node."""
     spec = objects.spec(pod)
     labels = objects.labels(node)
     node_selector: dict[str, str] = spec.get("nodeSelector") or {}

@@ -290,7 +290,7 @@ class Machine:
             announces = self.behaviour.announce_shutdown and not suspends
             if announces and self._kubelet is not None and not self._kubelet.hung:
                 with contextlib.suppress(ApiStatusError, OSError):
-                    await self._kubelet.report_shutdown()
+                    await self._kubelet.shut_down()
             await self._context.clock.sleep(self.behaviour.stop_seconds)
         if suspends and self._kubelet is not None:
             self._kubelet.hang()

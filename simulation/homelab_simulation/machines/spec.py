@@ -54,7 +54,7 @@ class Behaviour:
         dead: The machine powers on but never boots.
         join_refused: The kubelet starts but cannot register, as with an expired token.
         kubelet_hung: The machine is on, but its kubelet makes no API calls.
-        announce_shutdown: On `off`, the kubelet first posts Ready=False (graceful node shutdown).
+        announce_shutdown: On `off`, the kubelet first posts Ready=False and stops its pods (graceful node shutdown).
         suspends: `off` suspends to RAM. The kubelet freezes without notifying the cluster. After `on`, it continues
             once `boot_seconds` have passed.
         restarts_kubelet: After a suspend, the kubelet restarts and registers again.

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from virtual import cluster as virtual
 from virtual.cluster import VirtualCluster, run_sync
+from virtual.daemon_sets import DaemonSet
 from virtual.longhorn import STORAGE_CLASS
 from virtual.workload import HOUR, MINUTE, add_local_volume, cron
 
 from home.controllers import (
     CRON_JOBS,
-    DAEMON_SETS,
     STATEFUL_SETS,
-    NamedPodController,
+    StatefulSetController,
     deschedule,
     evict,
     owned_by,
@@ -52,7 +52,7 @@ class HomeCluster:
         informers = InformerSet(self._api, cluster.time)
         self.pods, self.nodes = informers.get(resources.PODS), informers.get(resources.NODES)
         self.budgets = informers.get(resources.POD_DISRUPTION_BUDGETS)
-        cluster.spawn(NamedPodController(self._api, cluster.time, informers).run())
+        cluster.spawn(StatefulSetController(self._api, cluster.time, informers).run())
         cluster.spawn(informers.run())
         # The host only runs the power Jobs. Without this label, it is no domain for topology spread.
         run_sync(self._api.patch(_node_path("host"), {"metadata": {"labels": {HOSTNAME: None}}}))
@@ -102,8 +102,7 @@ class HomeCluster:
     def _install_apps(self) -> None:
         self.cluster.create_namespace(NAMESPACE)
         add_local_volume(self.cluster, "big", NAMESPACE)
-        cilium = App("cilium", "DaemonSet", {"cpu": "100m"}, spec={"tolerations": [{"operator": "Exists"}]})
-        self._create(DAEMON_SETS, cilium.name, _controller_spec(cilium))
+        DaemonSet(self.cluster, "cilium", NAMESPACE)
         for app in self.workload.apps:
             if app.claim:
                 self._add_longhorn_volume(app.claim)

@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from kube_sandbox.framework.informer import InformerSet
 
 STATEFUL_SETS: Final = ResourceInfo("apps", "v1", "StatefulSet", "statefulsets")
-DAEMON_SETS: Final = ResourceInfo("apps", "v1", "DaemonSet", "daemonsets")
 CRON_JOBS: Final = ResourceInfo("batch", "v1", "CronJob", "cronjobs")
 # The defaults of the descheduler's Helm chart, as shares of a node's allocatable resources.
 _UNDERUSED, _OVERUSED = 0.2, 0.5
@@ -44,34 +43,24 @@ async def evict(client: ApiClient, pod: JsonObject) -> bool:
     return response.status < 300
 
 
-class NamedPodController(Controller[str]):
-    """Creates the missing pods of StatefulSets with one replica, and of DaemonSets that run on every node."""
+class StatefulSetController(Controller[str]):
+    """Creates the missing pods of StatefulSets with one replica."""
 
-    component = "named-pod-controller"
+    component = "statefulset-controller"
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
         super().__init__(client, clock, informers)
         self._pods = self.informer(resources.PODS)
-        self._nodes = self.informer(resources.NODES)
         self._stateful_sets = self.informer(STATEFUL_SETS)
-        self._daemon_sets = self.informer(DAEMON_SETS)
-        for informer in (self._nodes, self._stateful_sets, self._daemon_sets):
-            informer.on_change(lambda *_: self.queue.add("all"))
+        self._stateful_sets.on_change(lambda *_: self.queue.add("all"))
         self._pods.on_change(lambda _, new: self.queue.add("all") if new is None else None)
 
     async def sync(self, key: str) -> None:
-        wanted = [(owner, "0", {}) for owner in self._stateful_sets.items()]
-        for node in map(objects.name, self._nodes.items()):
-            wanted += [(owner, node, {"nodeName": node}) for owner in self._daemon_sets.items() if node != "host"]
-        for owner, suffix, placement in wanted:
-            namespace, name, template = (
-                objects.namespace(owner),
-                f"{objects.name(owner)}-{suffix}",
-                owner["spec"]["template"],
-            )
+        for owner in self._stateful_sets.items():
+            namespace, name, template = objects.namespace(owner), f"{objects.name(owner)}-0", owner["spec"]["template"]
             if self._pods.get((namespace, name)) is None:
                 metadata = template["metadata"] | owned_by(owner) | {"name": name}
-                body = {"metadata": metadata, "spec": template["spec"] | placement}
+                body = {"metadata": metadata, "spec": template["spec"]}
                 self._pods.observe(await self.client.create(resources.path(resources.PODS, namespace), body))
 
 

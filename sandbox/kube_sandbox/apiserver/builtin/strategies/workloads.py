@@ -5,8 +5,10 @@ As in kube-apiserver, a strategy is the kind-specific part of a write, such as d
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from kube_sandbox.apimachinery import objects
 from kube_sandbox.apimachinery.status import Cause, invalid_value, required
 from kube_sandbox.apiserver.builtin.strategies.pods import default_pod_spec
 from kube_sandbox.apiserver.builtin.strategies.storage import default_volume_claim
@@ -78,6 +80,15 @@ def _default_daemon_set(body: JsonObject) -> None:
         rolling.setdefault("maxSurge", 0)
 
 
+def _count_template_changes(body: JsonObject, old: JsonObject | None = None) -> None:
+    """Set a DaemonSet's template generation. A client can choose it only when it creates the DaemonSet."""
+    text = objects.annotations(old or body).get(objects.TEMPLATE_GENERATION, "")
+    generation = max(int(text), 1) if text.isdecimal() else 1
+    if old is not None and body["spec"]["template"] != old["spec"]["template"]:
+        generation += 1
+    body["metadata"]["annotations"] = {**objects.annotations(body), objects.TEMPLATE_GENERATION: str(generation)}
+
+
 def _default_stateful_set(body: JsonObject) -> None:
     _default_replicated_workload(body)
     spec = body["spec"]
@@ -120,7 +131,11 @@ def _workload_strategy(default: Callable[[JsonObject], None]) -> Strategy:
 
 DEPLOYMENT = _workload_strategy(_default_deployment)
 REPLICA_SET = _workload_strategy(_default_replicated_workload)
-DAEMON_SET = _workload_strategy(_default_daemon_set)
+DAEMON_SET = replace(
+    _workload_strategy(_default_daemon_set),
+    prepare_create=_count_template_changes,
+    prepare_update=_count_template_changes,
+)
 STATEFUL_SET = _workload_strategy(_default_stateful_set)
 REPLICATION_CONTROLLER = Strategy(
     tracks_generation=True, orphans_by_default=True, default=_default_replication_controller
