@@ -1117,7 +1117,8 @@ spec:
       || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key,
       (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/''))
       && !(oldObject == null && key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from'']
-      || key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] == ''DeletedByHand''))'
+      || key == ''infra.homecluster.dev/pool-claim'' || key == ''infra.homecluster.dev/end-reason'' && key in variables.after
+      && variables.after[key] == ''DeletedByHand''))'
   validations:
   - expression: oldObject != null || !(object.spec.request.call in ['Schedule', 'Adopt', 'ManualPowerOn', 'WakeOnDemand',
       'Maintenance'])

@@ -29,6 +29,7 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from datetime import datetime
 
     from homelab_autoscaler.runtime import Client
@@ -54,15 +55,14 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool 
         ActionError: The machine is reclaimed, another source has claimed it, or its schedule or a power cut forbids
             a claim.
     """
-    if _is_reclaimed(actor.client, slot):  # The operator would fail the claim at once.
-        raise ActionError(f"cannot claim {slot.name}: it is reclaimed. Return it first.")
     existing = find_manual_claim(actor.client, slot)
     # When the machine was powered on manually, the operator created a claim whose expiry cannot be removed. To keep the
     # machine on indefinitely, create a new claim.
     if existing is None or (expires_at is None and source_of(existing) is MANUAL_POWER_ON):
-        outcome = _create_claim(actor, slot, expires_at, force=force)
+        outcome = create_claim(actor, slot, expires_at, {}, force=force)
     else:
-        outcome = _update_expiry(actor, existing, expires_at)
+        # A pool claim becomes the user's own.
+        outcome = update_claim(actor, existing, expires_at, {names.ANNOTATION_POOL_CLAIM: None})
         outcome.warn(frozen_pool_warning(actor, slot, expires_at))
     outcome.summary = (
         f"{slot.name} is claimed until {actor.format_time(expires_at) if expires_at else 'it is released'}"
@@ -83,13 +83,19 @@ def _is_reclaimed(client: Client, slot: Node) -> bool:
     return reclaim is not None and not reclaim.deleting
 
 
-def _create_claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool) -> Outcome:
+def create_claim(
+    actor: Actor, slot: Node, expires_at: datetime | None, annotations: dict[str, str], *, force: bool
+) -> Outcome:
+    """Create a manual claim with these annotations. See `claim` for the other arguments and the errors."""
     client, now = actor.client, actor.clock.now()
+    if _is_reclaimed(client, slot):  # The operator would fail the claim at once.
+        raise ActionError(f"cannot claim {slot.name}: it is reclaimed. Return it first.")
+    closed_schedule = find_closed_schedule(client, slot, now)
     request = ClaimRequest(
         MANUAL,
         expires_at=expires_at,
         max_node_provision_time=get_max_provision_time(client, slot),
-        annotations=_outside_window_annotations(slot, find_closed_schedule(client, slot, now), force=force),
+        annotations=annotations | _outside_window_annotations(slot, closed_schedule, force=force),
         requested_by=actor.recorded_name,
     )
     factory = ClaimFactory(client, actor.clock, actor.settings)
@@ -117,14 +123,22 @@ def _create_claim(actor: Actor, slot: Node, expires_at: datetime | None, *, forc
     return outcome
 
 
-def _update_expiry(actor: Actor, existing: NodeClaim, expires_at: datetime | None) -> Outcome:
-    if expires_at == existing.spec.expires_at:
+def update_claim(
+    actor: Actor, existing: NodeClaim, expires_at: datetime | None, annotations: Mapping[str, str | None]
+) -> Outcome:
+    """Set a claim's expiry and annotations. None removes a value.
+
+    Raises:
+        ActionError: The claim has ended.
+    """
+    changes = {key: value for key, value in annotations.items() if existing.metadata.annotations.get(key) != value}
+    if expires_at == existing.spec.expires_at and not changes:
         return Outcome(
             [f'nodeclaim "{existing.name}" unchanged; {_describe_expiry(actor, expires_at)}'], written=existing
         )
     # The UID makes the patch fail if another claim has taken the name.
     spec = {"expiresAt": format_time(expires_at) if expires_at else None}
-    patch = MergePatch({"metadata": {"uid": existing.uid}, "spec": spec})
+    patch = MergePatch({"metadata": {"uid": existing.uid, "annotations": changes}, "spec": spec})
     try:
         updated = actor.client.patch(NodeClaim, existing.name, existing.namespace, patch)
     except (NotFoundError, ConflictError):
@@ -170,7 +184,7 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     """
     client, outcome = actor.client, Outcome()
     slot = find_slot(client, target)
-    if slot and (failed := _delete_renewable_claim(client, slot)):
+    if slot and (failed := delete_renewable_claim(client, slot)):
         outcome.messages.append(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
         outcome.summary = f"{slot.name} is released. The operator stops trying to boot it"
     shed = ShedClaim.read(slot) if slot else None
@@ -198,7 +212,7 @@ def find_slot(client: Client, target: NodeClaim | Node) -> Node | None:
     return get_or_none(client, Node, target.name if isinstance(target, Node) else target.slot_name, target.namespace)
 
 
-def _delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
+def delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
     """Delete and return the failed claim that the operator would otherwise renew, if the slot has one."""
     failed = find_claim_to_renew(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
     if failed is None:

@@ -77,6 +77,7 @@ AUTOSCALER: Final = ClaimSource(
 SCHEDULE: Final = ClaimSource(
     call=Call.SCHEDULE,
     description="a schedule",
+    yields_to_users=True,
     protects_from_scale_down=True,
     manager_only=True,
     early_deletion_is_deliberate=True,

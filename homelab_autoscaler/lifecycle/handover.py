@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
@@ -60,9 +61,8 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     if _must_power_off(snapshot, has_manual_request=manual is not None):
         return None
     if manual is not None:
-        annotations = {
-            key: value for key, value in manual.metadata.annotations.items() if key == ANNOTATION_OUTSIDE_WINDOW
-        }
+        inherited = {ANNOTATION_OUTSIDE_WINDOW, names.ANNOTATION_POOL_CLAIM}
+        annotations = {key: value for key, value in manual.metadata.annotations.items() if key in inherited}
         return ClaimRequest(MANUAL, manual.spec.max_node_provision_time, annotations=annotations)
     if slot.spec.paused or operator.schedule_objection(snapshot, None):
         return None

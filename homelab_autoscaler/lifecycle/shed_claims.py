@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.meta import format_time
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SOURCES, source_of
 from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_kill_switch_on
+from homelab_autoscaler.slot.annotation_values import read_time
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 
 if TYPE_CHECKING:
@@ -22,7 +25,8 @@ def record_for(claim: NodeClaim) -> ShedClaim | None:
     if not source_of(claim).restored_after_power_cut:
         return None
     spec, outside_window = claim.spec, claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
-    return ShedClaim(claim.uid, spec.request.call, spec.expires_at, spec.requested_by, outside_window)
+    pool_claim = read_time(claim.metadata.annotations.get(names.ANNOTATION_POOL_CLAIM))
+    return ShedClaim(claim.uid, spec.request.call, spec.expires_at, spec.requested_by, outside_window, pool_claim)
 
 
 def valid_record(snapshot: SlotSnapshot, operator: SourceState) -> ShedClaim | None:
@@ -45,10 +49,13 @@ def restore_request(snapshot: SlotSnapshot, operator: SourceState) -> ClaimReque
     record = valid_record(snapshot, operator)
     if record is None:
         return None
+    annotations = {ANNOTATION_OUTSIDE_WINDOW: "true"} if record.outside_window else {}
+    if record.pool_claim:
+        annotations[names.ANNOTATION_POOL_CLAIM] = format_time(record.pool_claim)
     return ClaimRequest(
         SOURCES[record.call],
         snapshot.group.spec.max_node_provision_time if snapshot.group else None,
         expires_at=record.expires_at,
         requested_by=record.requested_by,
-        annotations={ANNOTATION_OUTSIDE_WINDOW: "true"} if record.outside_window else None,
+        annotations=annotations,
     )

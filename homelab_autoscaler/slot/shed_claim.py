@@ -30,3 +30,5 @@ class ShedClaim(Record):
     """Its `spec.requestedBy`."""
     outside_window: Flag = False
     """It was exempt from the slot's schedule."""
+    pool_claim: Time | None = None
+    """Its `pool-claim` annotation."""

@@ -64,6 +64,7 @@ def test_overrides_need_the_force_verb(writer, admin, stored, word):
     with pytest.raises(ForbiddenError, match=word):
         writer.client.patch(NodeClaim, stored, POOLS_NAMESPACE, MergePatch(undo))
     writer.api.patch(f"{CLAIMS}/{stored}", {"metadata": {"annotations": {"example.com/note": "mine"}}})
+    writer.api.patch(f"{CLAIMS}/{stored}", {"metadata": {"annotations": {names.ANNOTATION_POOL_CLAIM: "any"}}})
 
 
 @pytest.mark.requirement("SEC-502", "CLAIM-212")

@@ -11,11 +11,12 @@ from homelab_api.meta import KubeObject, parse_duration
 from homelab_api.v2alpha1 import (
     ClaimPhase,
     DisplayStatus,
+    Group,
     Node,
     NodeClaim,
     SlotCondition,
 )
-from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions import claims, pool_claims
 from homelab_autoscaler.actions.errors import ClosedWindowError, NotClaimedError
 from homelab_autoscaler.actions.times import parse_future_time
 from homelab_autoscaler.claim.sources import MANUAL, source_of
@@ -25,6 +26,7 @@ from homelab_autoscaler.cli.connection import (
     KubeconfigOption,
     NamespaceOption,
     complete_machines,
+    complete_pools,
     open_cluster,
 )
 from homelab_autoscaler.cli.errors import CommandError, UsageError
@@ -47,9 +49,14 @@ if TYPE_CHECKING:
 
 def claim(
     machines: Annotated[
-        list[str], typer.Argument(metavar="MACHINE...", help="Names of the machines.", autocompletion=complete_machines)
-    ],
+        list[str] | None,
+        typer.Argument(metavar="[MACHINE]...", help="Names of the machines.", autocompletion=complete_machines),
+    ] = None,
     *,
+    pool: Annotated[
+        str | None,
+        typer.Option("--pool", metavar="POOL", help="Claim all machines of this pool.", autocompletion=complete_pools),
+    ] = None,
     duration: Annotated[
         str | None,
         typer.Option("--for", metavar="DURATION", help="Release the claim after this time, for example 2h."),
@@ -74,25 +81,32 @@ def claim(
     With --for or --until, the claim expires automatically and is not renewed. If you have already claimed the machine,
     the command changes when that claim expires.
 
+    With --pool, your existing claims are extended if necessary, but not shortened. If a machine cannot be claimed, for
+    example because it is paused or reclaimed, the command claims the others and then exits with code 1.
+
     Examples:
         # Power on a machine and wait until it can accept pods
         homelab-autoscaler claim mini-1 --wait
 
         # Keep two machines on for two hours
         homelab-autoscaler claim mini-1 mini-2 --for 2h
+
+        # Power on a whole pool for an upgrade
+        homelab-autoscaler claim --pool rack --for 3h --wait
     """
+    _check_targets(machines, pool)
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        slots = [cluster.find(Node, name) for name in machines]
+        slots = _list_pool(cluster, pool) if pool else [cluster.find(Node, name) for name in machines or ()]
         expires_at = _parse_expiry(duration, until, cluster.clock.now())
 
         def claim_slot(slot: Node) -> Goal:
             # `--wait` alone waits for an existing claim and keeps its expiry.
             existing = claims.find_manual_claim(cluster.client, slot) if seconds and not expires_at else None
-            if existing and source_of(existing) is MANUAL:
+            if existing and source_of(existing) is MANUAL and not pool:
                 return machine_goal(slot, "ready", partial(_is_ready, cluster, existing))
             try:
-                outcome = claims.claim(actor_for(cluster), slot, expires_at, force=force)
+                outcome = (pool_claims if pool else claims).claim(actor_for(cluster), slot, expires_at, force=force)
             except ClosedWindowError as error:
                 raise CommandError(f"{error} Use --force to claim it anyway.") from error
             print_outcome(outcome)
@@ -100,6 +114,24 @@ def claim(
             return machine_goal(slot, "ready", partial(_is_ready, cluster, outcome.written))
 
         apply_to_each(cluster, slots, claim_slot, seconds)
+
+
+def _check_targets(machines: list[str] | None, pool: str | None) -> None:
+    if bool(machines) == bool(pool):
+        raise UsageError("give either the names of machines or --pool POOL")
+
+
+def _list_pool(cluster: Cluster, name: str) -> list[Node]:
+    """Return the slots of the pool.
+
+    Raises:
+        CommandError: The pool does not exist or is empty.
+    """
+    group = cluster.find(Group, name)
+    slots = [slot for slot in cluster.client.list(Node, group.namespace).items if slot.group == name]
+    if not slots:
+        raise CommandError(f'pool "{name}" has no machines. Run `{cluster.command("init")}` to add one.')
+    return slots
 
 
 def _is_ready(cluster: Cluster, awaited: KubeObject, machine: MachineObjects) -> bool:
@@ -144,12 +176,18 @@ app = single_command_app(claim)
 
 def unclaim(
     machines: Annotated[
-        list[str],
+        list[str] | None,
         typer.Argument(
-            metavar="MACHINE...", help="Names of the machines, or of their claims.", autocompletion=complete_machines
+            metavar="[MACHINE]...", help="Names of the machines, or of their claims.", autocompletion=complete_machines
         ),
-    ],
+    ] = None,
     *,
+    pool: Annotated[
+        str | None,
+        typer.Option(
+            "--pool", metavar="POOL", help="Undo `claim --pool` for this pool.", autocompletion=complete_pools
+        ),
+    ] = None,
     force: Annotated[
         bool, typer.Option("--force", help="Delete pods that cannot be evicted, even past a PodDisruptionBudget.")
     ] = False,
@@ -164,17 +202,41 @@ def unclaim(
     A pending pod, Cluster Autoscaler or a schedule may claim a machine again. A claim that was shed in a power cut is
     not restored.
 
+    With --pool, a machine stays on if a pod or its schedule needs it, or if you have claimed it by name.
+
     Examples:
         # Power off two machines and wait until they are off
         homelab-autoscaler unclaim mini-1 mini-2 --wait
 
         # Power off a machine whose drain is blocked
         homelab-autoscaler unclaim mini-1 --force
+
+        # Release a pool after an upgrade
+        homelab-autoscaler unclaim --pool rack
     """
+    _check_targets(machines, pool)
+    if pool and force:
+        raise UsageError("--pool and --force cannot be used together. Name the machines whose drain you want to force.")
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        targets = [_find_claim_or_slot(cluster, name) for name in machines]
-        apply_to_each(cluster, targets, partial(_release, cluster, force=force), seconds)
+        if pool:
+            apply_to_each(cluster, _list_pool(cluster, pool), partial(_release_pool_claim, cluster), seconds)
+        else:
+            targets = [_find_claim_or_slot(cluster, name) for name in machines or ()]
+            apply_to_each(cluster, targets, partial(_release, cluster, force=force), seconds)
+
+
+def _release_pool_claim(cluster: Cluster, slot: Node) -> Goal | None:
+    outcome = pool_claims.release(actor_for(cluster), slot)
+    print_outcome(outcome)
+    released = outcome.written
+    return machine_goal(slot, "off or handed over", partial(_is_off_or_handed_over, released)) if released else None
+
+
+def _is_off_or_handed_over(released: KubeObject, machine: MachineObjects) -> bool:
+    if machine.claim is not None and machine.claim.wants_machine:
+        return machine.claim.uid != released.uid
+    return _is_off(machine)
 
 
 def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:

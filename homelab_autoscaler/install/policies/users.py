@@ -64,6 +64,7 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
     # The commands `claim` and `unclaim` write these annotations.
     may_be_written = (
         f"oldObject == null && key in {[names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM]} || "
+        f"key == '{names.ANNOTATION_POOL_CLAIM}' || "
         f"key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
         f"variables.after[key] == '{Reason.DELETED_BY_HAND}'"
     )

@@ -1,0 +1,141 @@
+"""`claim --pool` and `unclaim --pool` on virtual time."""
+
+from contextlib import nullcontext
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.pending_pods import create_pending_pod
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
+
+from homelab_api.v2alpha1 import Call, NodeReclaim
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.commands import claim as commands
+from homelab_autoscaler.cli.commands.claim import claim, unclaim
+from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.slot.keep_off import KeepOff
+
+pytestmark = pytest.mark.faults
+
+
+class RunningClock:
+    """Lets the cluster run while a command waits."""
+
+    def __init__(self, cluster):
+        self.now, self.monotonic, self.sleep = cluster.clock.now, cluster.clock.monotonic, cluster.run
+
+
+@pytest.fixture(autouse=True)
+def _connect_commands(cluster, monkeypatch):
+    monkeypatch.setattr(
+        commands, "open_cluster", lambda *_: nullcontext(Cluster(cluster.client, RunningClock(cluster)))
+    )
+
+
+def add_machines(cluster, *names, **options):
+    for name in names:
+        cluster.add_machine(name, boot_seconds=3, stop_seconds=1, **options)
+    cluster.run(2)
+
+
+def requested(cluster):
+    return {entry.slot_name: entry.spec.request.call for entry in cluster.claims() if entry.wants_machine}
+
+
+def test_pool_claim_reports_machines_that_it_cannot_claim_and_boots_the_others(cluster, capsys):
+    cluster.apply_group("other")
+    add_machines(cluster, "free", "kept", "reclaimed")
+    cluster.annotate(cluster.slot("kept"), {KeepOff.annotation: "{}"})
+    add_machines(cluster, "paused", slot={"paused": True})
+    add_machines(cluster, "foreign", group="other")
+    body = {"metadata": {"name": "reclaimed"}, "spec": {"slotRef": {"name": "reclaimed"}}}
+    cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+    cluster.run(5)
+    with pytest.raises(
+        CommandError, match=r"(?s)kept: it is kept off.*paused: it is paused.*reclaimed: it is reclaimed"
+    ):
+        claim(pool="pool", wait=True)
+    assert "free is ready" in capsys.readouterr().out
+    assert requested(cluster) == {"free": Call.MANUAL}
+    unclaim(pool="pool", wait=True)
+    assert cluster.commands("free") == ["on", "off"]
+
+
+def test_unclaim_leaves_machines_on_for_pods_schedules_and_the_autoscaler(cluster):
+    cluster.apply_group(wakeOnDemand={})
+    add_machines(cluster, "woken", "scheduled", "scaled")
+    cluster.apply_schedule(slot="scheduled", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.claim_and_wait_until_ready("woken", call=Call.WAKE_ON_DEMAND)
+    cluster.claim_and_wait_until_ready("scaled")
+    create_pending_pod(cluster.client, "job", NAMESPACE, nodeName="node-woken")
+    cluster.run(5)
+    before = requested(cluster)
+    claim(pool="pool", wait=True, force=True)
+    assert requested(cluster) == {"woken": Call.MANUAL, "scheduled": Call.MANUAL, "scaled": Call.INCREASE_SIZE}
+    cluster.run(5)
+    unclaim(pool="pool", wait=True)
+    cluster.run(30)
+    assert requested(cluster) == before
+    assert [cluster.commands(name) for name in before] == [["on"]] * 3
+    assert "job" in [pod.name for pod in cluster.pods() if not pod.deleting]
+
+
+@pytest.mark.parametrize("duration", ["2h", None])
+def test_users_own_claims_are_never_shortened_and_get_their_expiry_back(cluster, duration):
+    def expiries():
+        return {entry.slot_name: entry.spec.expires_at for entry in cluster.claims() if entry.wants_machine}
+
+    add_machines(cluster, "short", "long", "open", "later")
+    claim(["short"], duration="1h")
+    claim(["long"], duration="8h")
+    claim(["open"])
+    before = expiries()
+    claim(pool="pool", duration=duration)
+    during = expiries()
+    assert during["short"] == during["later"] != before["short"]
+    assert (during["long"], during["open"]) == (duration and before["long"], None)
+    claim(["later"])
+    unclaim(pool="pool")
+    assert expiries() == before | {"later": None}
+
+
+@pytest.mark.parametrize("force", [False, True])
+def test_pool_claim_outlasts_a_window_only_with_force(cluster, capsys, force):
+    add_machines(cluster, "m")
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:02"}]})
+    cluster.run(30)
+    claim(pool="pool", force=force)
+    assert ("Use --force to keep it on" in capsys.readouterr().err) is not force
+    cluster.advance_to("09:03")
+    assert ("m" in requested(cluster)) is force
+
+
+def test_renewed_pool_claim_is_released(cluster):
+    add_machines(cluster, "m")
+    cluster.set_power_script("on", "m", code=1, commands_sent=0)
+    claim(pool="pool")
+    cluster.until("renewed", lambda: len(cluster.claims()) > 1, step=5)
+    unclaim(pool="pool")
+    cluster.set_power_script("on", "m", code=0, commands_sent=1)
+    cluster.run(400)
+    assert (requested(cluster), cluster.power()) == ({}, "off")
+
+
+@pytest.mark.parametrize("is_restored", [False, True])
+def test_pool_claim_is_released_during_or_after_a_power_cut(cluster, is_restored):
+    cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "10s"})
+    add_machines(cluster, "m")
+    claim(pool="pool", wait=True)
+    cluster.ups.report(LOW_BATTERY)
+    cluster.until("shed", lambda: not any(entry.holds_machine for entry in cluster.claims()), step=5)
+    cluster.ups.report(MAINS)
+    if is_restored:
+        cluster.until("restored", lambda: requested(cluster), step=5)
+    unclaim(pool="pool")
+    cluster.run(60)
+    assert requested(cluster) == {}
+
+
+@pytest.mark.parametrize("arguments", [{}, {"machines": ["m"], "pool": "pool"}, {"pool": "pool", "force": True}])
+def test_ambiguous_arguments_are_rejected(arguments):
+    with pytest.raises(UsageError):
+        unclaim(**arguments)
