@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import datetime, timedelta
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -30,6 +31,8 @@ _MAX_TEMPLATES: Final = 8
 _MAX_BACKOFFS: Final = 32
 _TOLERATED_TEMPLATES: Final = 2
 """How many different templates of a namespace may waste a boot in a row before the whole namespace backs off."""
+_TOLERATED_WITHDRAWALS: Final = 4
+"""How many boots in a row may go unused because the pods were deleted, as when a client gives up on its request."""
 _ALL_TEMPLATES: Final = "*"
 
 
@@ -58,12 +61,12 @@ def settled_at(claim: NodeClaim, settings: Settings) -> datetime | None:
 def backoff_rejection(record: WakeBackoff, pod: PodSummary, now: datetime) -> Rejection | None:
     """Return why the machine is not woken for the pod now, or None."""
     causes = {template_key(pod): "pods like this one", _namespace_key(pod.namespace): "pods of this namespace"}
-    found = [(entry.until, cause) for key, cause in causes.items() if (entry := record.backoffs.get(key))]
-    until, cause = max(found, default=(now, ""))
-    if until <= now:
+    found = [(entry, pods) for key, pods in causes.items() if (entry := record.backoffs.get(key)) and now < entry.until]
+    if not found:
         return None
-    because = f"it was woken for {cause} that failed or did not run"
-    return Rejection(RejectionCause.BACKOFF, f"is in backoff until {format_time(until)}, because {because}")
+    entry, pods = max(found, key=lambda item: item[0].until)
+    message = f"is in backoff until {format_time(entry.until)}, because it was woken for {pods} that {entry.cause}"
+    return Rejection(RejectionCause.BACKOFF, message)
 
 
 def current_record(slot: Node, view: ClusterView, settings: Settings, now: datetime) -> WakeBackoff:
@@ -77,7 +80,7 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
             record = _close(_adjust_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
     for claim in claims:
         if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
-            opened = WakeBackoff(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.UNUSED), record.backoffs)
+            opened = WakeBackoff(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.WITHDRAWN), record.backoffs)
             record = _observe(opened, claim, view, settings, now)
     return record
 
@@ -85,27 +88,49 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
 def _observe(
     record: WakeBackoff, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime
 ) -> WakeBackoff:
-    seen: list[tuple[PodSummary, WakeOutcome]] = []
-    if _is_idle_release(claim) or (claim.wants_machine and now >= (settled_at(claim, settings) or now)):
-        seen += [(pod, WakeOutcome.UNSCHEDULABLE) for pod in view.pods_on("") if pod.state.unschedulable_since]
+    outcomes, ready = dict(record.outcomes), set()
     created_at = claim.metadata.creation_timestamp or now
-    for pod in view.pods_on(claim.status.node_name):
-        # The finished pods of earlier boots are still bound to the node.
-        if pod.state.scheduled_at is not None and pod.state.scheduled_at >= created_at:
-            seen.append((pod, _outcome_of_bound(pod)))
-    outcomes = dict(record.outcomes)
-    for pod, outcome in seen:
-        if (key := template_key(pod)) in outcomes and not pod.deleting:
-            outcomes[key] = max(outcomes[key], outcome, key=list(WakeOutcome).index)
-    return replace(record, outcomes=outcomes)
+    for pod in chain.from_iterable(map(view.pods_of_template, record.outcomes)):
+        # The pods of earlier boots may still exist. A terminating pod turns unready without having failed.
+        if pod.deleting or (pod.state.scheduled_at or now) < created_at:
+            continue
+        key = template_key(pod)
+        if not pod.state.node_name:
+            outcome = WakeOutcome.UNSCHEDULABLE if _is_rejected(pod, claim, settings, now) else WakeOutcome.WITHDRAWN
+        elif pod.state.node_name != claim.status.node_name:
+            outcome = WakeOutcome.UNUSED
+        else:
+            outcome = _outcome_of_bound(pod, claim, outcomes[key])
+            ready |= {key} if outcome is WakeOutcome.RAN and pod.state.is_ready else set()
+        outcomes[key] = max(outcomes[key], outcome, key=list(WakeOutcome).index)
+    recovered = {key: WakeOutcome.RAN for key in ready if outcomes[key] is WakeOutcome.FAILED}
+    return replace(record, outcomes=outcomes | recovered)
 
 
-def _outcome_of_bound(pod: PodSummary) -> WakeOutcome:
-    if pod.state.phase == "Succeeded":
+def _is_rejected(pod: PodSummary, claim: NodeClaim, settings: Settings, now: datetime) -> bool:
+    """Return whether the scheduler has had time to place the pod on the machine, and has not done so."""
+    since, ready_at = pod.state.unschedulable_since, claim.status.ready_at
+    is_settled = _is_idle_release(claim) or (claim.wants_machine and now >= (settled_at(claim, settings) or now))
+    if since is None or ready_at is None or not is_settled:
+        return False
+    # A later pod may only be waiting for its terminating predecessor, or may have arrived during the drain.
+    until = claim.metadata.deletion_timestamp or now
+    return since <= ready_at or since + timedelta(seconds=settings.wake_settle_time) <= until
+
+
+def _outcome_of_bound(pod: PodSummary, claim: NodeClaim, earlier: WakeOutcome) -> WakeOutcome:
+    state = pod.state
+    if state.phase == "Succeeded":
         return WakeOutcome.SUCCEEDED
-    if pod.state.phase == "Failed" or (pod.state.has_restarted and not pod.state.is_ready):
+    if state.phase == "Failed":
+        # The failed pod of a service still exists after its replacement has run and has been deleted.
+        return earlier if earlier is WakeOutcome.RAN and not pod.is_task else WakeOutcome.FAILED
+    # A Job's pod is deleted at its last restart, when it is ready.
+    if state.has_restarted and (pod.is_task or not state.is_ready):
         return WakeOutcome.FAILED
-    return WakeOutcome.RAN if pod.state.phase == "Running" else WakeOutcome.UNUSED
+    if state.phase == "Running":
+        return WakeOutcome.RAN
+    return WakeOutcome.UNUSED if _is_idle_release(claim) else WakeOutcome.WITHDRAWN
 
 
 def _is_idle_release(claim: NodeClaim) -> bool:
@@ -119,7 +144,7 @@ def _adjust_outcomes(
     if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
         return record
     if not _is_idle_release(claim):  # For example, a reclaim or a power cut interrupted the pods.
-        ignored = {WakeOutcome.UNUSED, WakeOutcome.FAILED}
+        ignored = {WakeOutcome.WITHDRAWN, WakeOutcome.UNUSED, WakeOutcome.FAILED}
         return replace(record, outcomes={key: entry for key, entry in record.outcomes.items() if entry not in ignored})
     if now - claim.status.ready_at > group.spec.wake_on_demand.idle_timeout + timedelta(seconds=settings.wake_backoff):
         # The machine was in use for so long that a failed pod does not cause frequent boots.
@@ -135,20 +160,23 @@ def _close(record: WakeBackoff, settings: Settings, now: datetime) -> WakeBackof
     longest = timedelta(seconds=settings.wake_backoff_max)
     backoffs = {key: entry for key, entry in record.backoffs.items() if abs(entry.until - now) <= longest}
 
-    def count_failure(key: str, tolerated: int) -> None:
-        failures = backoffs[key].failures + 1 if key in backoffs else 1
-        seconds = settings.wake_backoff * 2 ** min(failures - tolerated - 1, 32) if failures > tolerated else 0
-        backoffs[key] = TemplateBackoff(
-            failures, (now + min(timedelta(seconds=seconds), longest)).replace(microsecond=0)
-        )
+    def count_boot(key: str, tolerated: int, *, is_withdrawn: bool) -> None:
+        """Count the two kinds of wasted boot separately, so that withdrawn pods do not lengthen another backoff."""
+        old = backoffs.get(key, TemplateBackoff(0, now))
+        failures, withdrawals = (old.failures, old.withdrawals + 1) if is_withdrawn else (old.failures + 1, 0)
+        excess = withdrawals - _TOLERATED_WITHDRAWALS if is_withdrawn else failures - tolerated
+        delay = timedelta(seconds=settings.wake_backoff * 2 ** min(excess - 1, 32) if excess > 0 else 0)
+        backoffs[key] = TemplateBackoff(failures, (now + min(delay, longest)).replace(microsecond=0), withdrawals)
 
     useful = {key for key, outcome in record.outcomes.items() if outcome in {WakeOutcome.RAN, WakeOutcome.SUCCEEDED}}
     wasted = sorted(record.outcomes.keys() - useful)
+    withdrawn = {key for key in wasted if record.outcomes[key] is WakeOutcome.WITHDRAWN}
     # Only a new template counts for its namespace, so that one broken workload does not block the others.
-    for key in sorted({_namespace_key(key) for key in wasted if key not in backoffs}):
-        count_failure(key, _TOLERATED_TEMPLATES)
+    new = {key for key in wasted if key not in backoffs}
+    for key in sorted(set(map(_namespace_key, new))):
+        count_boot(key, _TOLERATED_TEMPLATES, is_withdrawn=key not in map(_namespace_key, new - withdrawn))
     for key in wasted:
-        count_failure(key, tolerated=int(record.outcomes[key] is WakeOutcome.UNUSED))
+        count_boot(key, tolerated=int(record.outcomes[key] is WakeOutcome.UNUSED), is_withdrawn=key in withdrawn)
     for key in (*useful, *map(_namespace_key, useful)):
         backoffs.pop(key, None)
     # A namespace's entry also limits its templates, so the entries of templates are dropped first.

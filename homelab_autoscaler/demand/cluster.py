@@ -98,6 +98,11 @@ class ClusterView:
         """Return the pods that are bound to a node, including finished ones. For "", return the unbound pods."""
         return self._find(PodSummary, _node_of_pod, node_name)
 
+    def pods_of_template(self, key: str) -> Sequence[PodSummary]:
+        """Return the pods that have this `backoff.template_key`."""
+        namespace, _, template = key.partition("/")
+        return [pod for pod in self._find(PodSummary, _template_of_pod, template) if pod.namespace == namespace]
+
     def availability(self, slot: Node) -> AvailabilityInput:
         """Collect the objects that determine whether a slot can be claimed."""
         node = self.node_of(slot)
@@ -141,6 +146,10 @@ def read_cluster_view(client: Client, namespace: str | None) -> ClusterView:
 
 def _own_key(obj: KubeObject) -> Iterable[str]:
     return (key_of(obj),)
+
+
+def _template_of_pod(pod: PodSummary) -> Iterable[str]:
+    return (pod.state.template,)
 
 
 def _node_of_pod(pod: PodSummary) -> Iterable[str]:

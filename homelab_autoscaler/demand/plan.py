@@ -40,6 +40,7 @@ from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
+from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -49,7 +50,7 @@ from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
@@ -100,12 +101,16 @@ class WakePlan:
 
     Attributes:
         wakes: The claims to create, the most urgent first.
+        deferred: The claims to create once their machines, which are shutting down, are off.
+        powered_off: The slots of `deferred` that only wait for their last claim, because a device reports them off.
         cancels: The claims that no pod needs any more, and whose startup has not begun.
         waiting: The pods that wait for a machine that is already requested, each with its claim.
         unserved: The pods that no machine can take, each with the reason.
     """
 
     wakes: list[Wake] = field(default_factory=list)
+    deferred: list[Wake] = field(default_factory=list)
+    powered_off: list[Node] = field(default_factory=list)
     cancels: list[NodeClaim] = field(default_factory=list)
     waiting: list[tuple[PodSummary, NodeClaim]] = field(default_factory=list)
     unserved: list[tuple[PodSummary, str]] = field(default_factory=list)
@@ -128,13 +133,17 @@ class PodVerdict:
 
 @dataclass(frozen=True, slots=True)
 class _Candidate:
-    """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed."""
+    """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed.
+
+    `shutdown` is the shutdown that has to end first. The machine is ranked as if it were off already.
+    """
 
     slot: Node
     group: Group
     claim: NodeClaim | None
     obstacle: Rejection | None
     rank: SlotRank
+    shutdown: ShutdownWait | None
 
 
 def min_size_request(group: Group) -> ClaimRequest:
@@ -142,6 +151,11 @@ def min_size_request(group: Group) -> ClaimRequest:
     return ClaimRequest(
         WAKE_ON_DEMAND, group.spec.max_node_provision_time, requested_by=f"minSize of pool {group.name}"
     )
+
+
+def describe_deferred(machine: str) -> str:
+    """Return the message for a pod that waits for a machine that is shutting down."""
+    return f"machine {machine} is shutting down, and will boot for this pod once it is off"
 
 
 class WakePlanner:
@@ -178,7 +192,7 @@ class WakePlanner:
                 requested_by=pods[0].requester,
                 annotations={names.ANNOTATION_WAKE_TEMPLATES: list_templates(pods)},
             )
-            plan.wakes.append(Wake(entry.slot, request.with_handover(self._view.claims_of(entry.slot)), pods))
+            self._add_wake(plan, entry, request, pods)
         for pod in (entry.pod for entry in self._pending if self._is_in_scope(entry.pod)):
             if pod.key in choice.unplaced:
                 plan.unserved.append((pod, choice.unplaced[pod.key]))
@@ -199,11 +213,22 @@ class WakePlanner:
         choice = self._choose(explain=pod.key)
         chosen, machines = choice.placed.get(pod.key), choice.rejected
         if chosen is not None:
-            action = "it wakes" if chosen in choice.wake else "it waits for"
-            return PodVerdict(f"{action} machine {chosen}", self._slots_by_name[chosen], machines)
+            slot, action = self._slots_by_name[chosen], "it wakes" if chosen in choice.wake else "it waits for"
+            shutdown = self._candidate(slot).shutdown
+            if shutdown and not shutdown.is_over(self._now):
+                return PodVerdict(describe_deferred(chosen), slot, machines)
+            return PodVerdict(f"{action} machine {chosen}", slot, machines)
         if not self._is_in_scope(pod):
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
         return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
+
+    def _add_wake(self, plan: WakePlan, entry: _Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
+        claims = self._view.claims_of(entry.slot)
+        wake, is_off = Wake(entry.slot, request.with_handover(claims), pods), entry.shutdown is None
+        if entry.shutdown and entry.shutdown.is_over(self._now):
+            is_off = not any(claim.active for claim in claims)
+            plan.powered_off += [] if is_off else [entry.slot]
+        (plan.wakes if is_off else plan.deferred).append(wake)
 
     def _adjust_size(self, group: Group, plan: WakePlan) -> None:
         """Add claims up to the pool's `minSize`, or cancel the claims above it that no pod needs."""
@@ -212,7 +237,7 @@ class WakePlanner:
         surplus = self._size(group) + sum(key_of(slot) in planned for slot in slots) - minimum
         if surplus < 0:
             others = (self._candidate(slot) for slot in slots if key_of(slot) not in planned)
-            free = [e for e in others if not e.obstacle and not (e.claim and is_in_target(e.claim))]
+            free = [e for e in others if not (e.obstacle or e.shutdown) and not (e.claim and is_in_target(e.claim))]
             for entry in sorted(free, key=lambda entry: (self._cost(entry), entry.rank))[:-surplus]:
                 plan.wakes.append(
                     Wake(entry.slot, min_size_request(group).with_handover(self._view.claims_of(entry.slot)))
@@ -354,21 +379,39 @@ class WakePlanner:
             inputs = self._view.availability(slot)
             assert inputs.group is not None  # The slot was found through its Group.
             is_running = is_ready_for_handover(inputs) or self._is_returned(inputs)
+            ignored = IGNORED_IN_HANDOVER if is_running else frozenset()
+            rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
+            if shutdown := self._find_shutdown(inputs, ignored):
+                is_running, ignored = False, ENDED_BY_SHUTDOWN
+                rank = rank._replace(must_wait=False, must_boot=True, last_used=self._now)
             self._candidates[key_of(slot)] = _Candidate(
                 slot,
                 inputs.group,
                 claim=next((claim for claim in inputs.claims if claim.wants_machine), None),
-                obstacle=self._find_obstacle(inputs, inputs.group, is_running=is_running),
-                rank=slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running),
+                obstacle=self._find_obstacle(inputs, inputs.group, ignored, is_running=is_running),
+                rank=rank,
+                shutdown=shutdown,
             )
         return self._candidates[key_of(slot)]
+
+    def _find_shutdown(self, inputs: AvailabilityInput, ignored: Collection[ObstacleKind]) -> ShutdownWait | None:
+        """Return the shutdown that keeps the slot from being claimed, if pods may wait for it."""
+        shutdown = find_shutdown_wait(inputs, self._now, self._settings)
+        kinds = (obstacle.kind for obstacle in find_obstacles(inputs, self._now, self._settings))
+        if shutdown is None or not any(kind in ENDED_BY_SHUTDOWN and kind not in ignored for kind in kinds):
+            return None
+        self._recheck(shutdown.until)
+        self._recheck(shutdown.off_at)
+        return shutdown
 
     def _is_returned(self, inputs: AvailabilityInput) -> bool:
         """Return whether the owner has returned the machine, which stays on for a while in case it is needed."""
         until, is_on = return_grace_end(inputs.slot), observed_power(inputs.node) is PowerState.ON
         return is_on and until is not None and self._now < until and not any(claim.active for claim in inputs.claims)
 
-    def _find_obstacle(self, inputs: AvailabilityInput, group: Group, *, is_running: bool) -> Rejection | None:
+    def _find_obstacle(
+        self, inputs: AvailabilityInput, group: Group, ignored: Collection[ObstacleKind], *, is_running: bool
+    ) -> Rejection | None:
         """Return why the slot cannot be claimed now, or None."""
         slot, now = inputs.slot, self._now
         if group.spec.wake_on_demand is None:
@@ -378,7 +421,7 @@ class WakePlanner:
         if not inputs.reclaimed and (reason := self._why_frozen(group)):
             return reason
         for obstacle in find_obstacles(inputs, now, self._settings):
-            if not (is_running and obstacle.kind in IGNORED_IN_HANDOVER):
+            if obstacle.kind not in ignored:
                 self._recheck(obstacle.until)
                 return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
         return self._find_wait(slot, is_running=is_running)

@@ -15,6 +15,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
+from homelab_autoscaler.lifecycle.node.outdated import node_for_claim
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible, recorded_node_name
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.phase import find_owning_claim, observed_power
@@ -142,7 +143,7 @@ class CachedSnapshotReader:
             return None
         claims = tuple(self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
         claim = claim_if_responsible(find_owning_claim(claims))
-        node = self._nodes.get(recorded_node_name(claim, slot))
+        node = node_for_claim(self._heartbeats, slot, claim, self._nodes.get(recorded_node_name(claim, slot)))
         return SlotSnapshot(
             slot=slot,
             group=self._groups.get(slot.group, namespace) if slot.group else None,
@@ -203,6 +204,7 @@ class UncachedSnapshotReader:
         claims = tuple(list_claims_for_slots(self._client, namespace, {name}))
         claim = claim_if_responsible(find_owning_claim(claims))
         node = get_or_none(self._client, CoreNode, recorded_node_name(claim, slot), namespace=None)
+        node = node_for_claim(self._heartbeats, slot, claim, node)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
         schedules = tuple(self._list_schedules(slot))
         return SlotSnapshot(

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import (
+    ClaimPhase,
     DisplayStatus,
     DisplayStatusChange,
     PowerState,
@@ -98,7 +99,10 @@ def record_phase(  # noqa: PLR0917 - all six arguments are required
     if status.phase is None:
         fields["activationsLast24H"] = len(activations)  # Even if it is zero, so that the column is not empty.
     returned_while_off = status.phase is SlotPhase.RECLAIMED and status.power_state is PowerState.OFF
-    if phase in _PHASES_AFTER_BOOT and (status.phase in _PHASES_BEFORE_BOOT or returned_while_off):
+    # After a power-off that a device has confirmed, the next startup Job can begin before the Node shows the power-off.
+    was_shutting_down = status.phase is SlotPhase.DRAINING and status.power_state is PowerState.ON
+    is_restart = was_shutting_down and claim is not None and claim.phase is ClaimPhase.BOOTING
+    if phase in _PHASES_AFTER_BOOT and (status.phase in _PHASES_BEFORE_BOOT or returned_while_off or is_restart):
         activations.append(at)
         fields["activationsTotal"] = status.activations_total + 1
     # A node can become ready several times after one boot. Only the first time ends the startup.

@@ -30,6 +30,7 @@ from homelab_autoscaler.power.evidence import (
     MachineRunningError,
     MeterHistory,
 )
+from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
 from homelab_autoscaler.power.switching import PowerSwitcher
 
 if TYPE_CHECKING:
@@ -37,8 +38,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.power.meter import PowerDraw
 
-POWER_CYCLE_PAUSE: Final = 10.0
-"""Seconds without power in a power cycle, so that the power supply discharges and the machine notices the outage."""
 POWER_DRAW_TIMEOUT: Final = 60.0
 """Seconds within which a booting machine must draw power."""
 DEFAULT_OFF_WATTS: Final = 5.0

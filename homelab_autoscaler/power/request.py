@@ -30,6 +30,8 @@ COMMAND: Final = ("homelab-autoscaler", "power", "run")
 """The command of a Job that powers a machine on or off."""
 PROBE_COMMAND: Final = ("homelab-autoscaler", "power", "probe")
 """The command of a Job that only queries the power state."""
+POWER_CYCLE_PAUSE: Final = 10.0
+"""Seconds without power in a power cycle, so that the power supply discharges and the machine notices the outage."""
 SECRETS_PATH: Final = "/var/run/homelab/secrets"
 MESSAGE_PATH: Final = "/dev/termination-log"
 _ADDRESS_FIELDS: Final = ("address", "host", "node")

@@ -14,9 +14,12 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Self
 
 from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.record import Count, Duration, Flag, Name, RecordWithDefaults, Text, Time
 
 if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
     from homelab_autoscaler.settings import Settings
 
 
@@ -63,6 +66,10 @@ class ShutdownRecord(RecordWithDefaults):
     """When the operator decided to delete the pods that cannot be evicted."""
     volume_wait_started_at: Time | None = None
     """When the wait for volumes to detach began."""
+    node_at_power_off: Text = ""
+    """`<node UID>/<time of its Ready condition>/<boot ID>` when the power device last confirmed a power-off."""
+    lease_at_power_off: Text = ""
+    """The kubelet's last heartbeat at that time."""
 
     @classmethod
     def if_unreadable(cls) -> Self:
@@ -119,7 +126,16 @@ class ShutdownRecord(RecordWithDefaults):
         record = replace(
             self, in_progress=False, ended_at=at, job_lost_reason=job_lost_reason, recent_shutdown_times=start_times
         )
+        record = replace(record, node_at_power_off="", lease_at_power_off="")
         return replace(record, sent_no_command=sent_no_command, unreachable=unreachable, last_error=last_error)
+
+    def with_power_off(self, node: CoreNode, lease_renewed_at: str) -> ShutdownRecord:
+        """Store what the kubelet had last reported when the power device confirmed the power-off."""
+        return replace(self, node_at_power_off=_status_id(node), lease_at_power_off=lease_renewed_at)
+
+    def is_status_at_power_off(self, node: CoreNode | None) -> bool:
+        """Return whether the Node still has the status that `with_power_off` stored."""
+        return node is not None and self.node_at_power_off != "" and self.node_at_power_off == _status_id(node)
 
     def aborted(self) -> ShutdownRecord:
         """End a shutdown that sent no power command. Unlike after `rolled_back`, it still counts towards flapping."""
@@ -184,6 +200,12 @@ class ShutdownRecord(RecordWithDefaults):
             return None
         until = past[-1] + timedelta(seconds=settings.flapping_pause)
         return until if now < until else None
+
+
+def _status_id(node: CoreNode) -> str:
+    ready = node.condition("Ready")
+    changed_at = format_time(ready.last_transition_time) if ready and ready.last_transition_time else ""
+    return f"{node.uid}/{changed_at}/{node.status.node_info.boot_id}"[:MAX_TEXT_LENGTH]
 
 
 def next_attempt_or_retry_at(

@@ -34,6 +34,7 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.phase import can_finalize_claim
@@ -74,6 +75,19 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         return None
     update_kubelet_alive_condition(deps, snapshot, claim)
     return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
+
+
+def complete_before_heartbeat_expires(deps: ControllerDependencies, slot: Node) -> None:
+    """Complete the slot's deleted claim if the power device has confirmed the power-off, so that a new one can follow.
+
+    The Node is not deleted, because that requires a stopped heartbeat.
+    """
+    snapshot = deps.uncached_snapshots.read(slot.namespace, slot.name)
+    claim = snapshot.owning_claim if snapshot else None
+    if snapshot is None or claim is None or not (claim.active and claim.deleting) or snapshot.has_pending_shutdown:
+        return
+    if not snapshot.unfinished_jobs() and is_outdated(deps.heartbeats, snapshot.slot, snapshot.node):
+        _complete(deps, claim, end_reason(claim))
 
 
 def complete_expired(deps: ControllerDependencies, claim: NodeClaim) -> None:

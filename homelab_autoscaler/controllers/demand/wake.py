@@ -17,12 +17,13 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, Reason, WakeOnDemandStatus
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.controllers.claim.cleanup import complete_before_heartbeat_expires
 from homelab_autoscaler.controllers.group import write_group_status
 from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.backoff import template_key
 from homelab_autoscaler.demand.cluster import POOL_KINDS, key_of
-from homelab_autoscaler.demand.plan import WakePlan, WakePlanner
+from homelab_autoscaler.demand.plan import WakePlan, WakePlanner, describe_deferred
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY
 from homelab_autoscaler.lifecycle.events import DRY_RUN
@@ -121,6 +122,8 @@ class WakeReconciler:
             self._store_records(view, planner.records)
             for claim in plan.cancels:
                 deps.claim_factory.release(claim, Reason.IDLE, only_pending=True)
+            for slot in plan.powered_off:
+                complete_before_heartbeat_expires(deps, slot)
         delays = [deps.settings.idle_resync, *self._run_batch(plan)]
         pending = (pod for pod in view.pods_on("") if pod.state.unschedulable_since)
         self._templates = {*map(template_key, pending), *(key for r in planner.records.values() for key in r.outcomes)}
@@ -160,8 +163,8 @@ class WakeReconciler:
             for key, backoff in record.active(deps.clock.now()).items():
                 if backoff != stored.backoffs.get(key):
                     message = (
-                        f"the machine was woken for pods that failed or did not run, so pod template {key} does not "
-                        f"wake it before {format_time(backoff.until)}. To end the backoff, remove the annotation "
+                        f"pod template {key} does not wake the machine before {format_time(backoff.until)}, because "
+                        f"it was woken for pods that {backoff.cause}. To end the backoff, remove the annotation "
                         f"{WakeBackoff.annotation} from the slot"
                     )
                     deps.recorder.event(slot, "Warning", events.WAKE_BACKOFF, message)
@@ -203,7 +206,10 @@ class WakeReconciler:
         for pod, claim in plan.waiting:
             if claim.is_starting_up or source_of(claim) is WAKE_ON_DEMAND:
                 yield _PodEvent(pod, events.WAKING_MACHINE, claim.uid, f"waking machine {claim.slot_name} for this pod")
-        for wake in plan.wakes if self._deps.options.dry_run else ():
+        for wake in () if self._deps.options.dry_run else plan.deferred:
+            message = describe_deferred(wake.slot.name)
+            yield from (_PodEvent(pod, events.WAKING_MACHINE, wake.slot.uid, message) for pod in wake.pods)
+        for wake in (*plan.wakes, *plan.deferred) if self._deps.options.dry_run else ():
             message = f"would wake machine {wake.slot.name} for this pod; the operator is in dry-run mode"
             yield from (_PodEvent(pod, DRY_RUN, wake.slot.uid, message) for pod in wake.pods)
         for pod, reason in plan.unserved:

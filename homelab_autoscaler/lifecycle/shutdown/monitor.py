@@ -7,10 +7,12 @@ end. See docs/design/crash-safety.md.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
-from homelab_api.core import Job
+from homelab_api.core import CoreNode, Job
+from homelab_api.driver_catalog import reports_state
 from homelab_api.meta import format_duration
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
@@ -130,15 +132,18 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     if locked_for_other_operation or other_shutdown_in_progress:
         return  # A later operation has begun.
     ended_at = job_ended_at(job) or ctx.snapshot.now
+    renewed_at = _renewal_at_confirmed_power_off(ctx, job) if end.event is EndEvent.JOB_COMPLETED else ""
     annotations: dict[str, str | None] = {}
     if record.in_progress:
         ended_record = record.ended(
             ended_at, sent_no_command=end.never_ran, unreachable=end.unreachable, last_error=end.last_error
         )
+        if renewed_at and (node := _node_of_ended_boot(ctx)):
+            ended_record = ended_record.with_power_off(node, renewed_at)
         annotations |= ended_record.to_annotation()
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
         annotations |= pending_shutdown.completed_annotation(slot, ended_at)
-        renewed_at = _renewal_at_confirmed_power_off(ctx, job)
+        renewed_at = renewed_at if power_on.detects_wake(ctx.snapshot) else ""
         shut_down = power_on.record_after_shutdown(PowerOnRecord.read(slot), ctx.snapshot, renewed_at)
         annotations |= PowerOnRecord.changes(slot, shut_down)
     ctx.deps.locks.release_and_annotate(slot, annotations)
@@ -146,11 +151,24 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
 
 def _renewal_at_confirmed_power_off(ctx: TransitionContext, job: Job) -> str:
     """Return the last renewal time of the kubelet's Lease if the power device reported that it is off, otherwise ""."""
-    result = ctx.deps.pods.driver_exit(job) if power_on.detects_wake(ctx.snapshot) else None
+    result = ctx.deps.pods.driver_exit(job)
     if result is None or result.reported_power is not PowerAction.OFF:
         return ""
     renewed_at = ctx.deps.heartbeats.last_renewal(ctx.snapshot.node_name)
     return renewed_at.isoformat() if renewed_at else ""
+
+
+def _node_of_ended_boot(ctx: TransitionContext) -> CoreNode | None:
+    """Read the Node. Return it if a device has seen the power-off, and the Node shows neither that nor a new boot."""
+    snapshot, power = ctx.snapshot, ctx.slot.spec.power
+    steps = [(name, spec) for path, name, spec in (power.drivers() if power else ()) if ".startup." not in path]
+    # SSH and Talos only see that the machine no longer responds. It may still be shutting down and miss a power-on.
+    if not steps or not reports_state(*steps[-1]) or snapshot.power_on_record is None:
+        return None
+    node = get_or_none(ctx.deps.client, CoreNode, snapshot.node_name, namespace=None)
+    if node is None or node.status_unknown:
+        return None
+    return None if power_on.has_come_on(replace(snapshot, node=node), snapshot.power_on_record) else node
 
 
 def report_failure(ctx: TransitionContext) -> None:

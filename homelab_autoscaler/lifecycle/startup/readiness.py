@@ -243,9 +243,7 @@ def _open_gate(
     ):
         return retry_at, ""
     is_usable = snapshot.gate_blocker(node) is None
-    if not is_usable or not _is_ready_condition_current(
-        deps.heartbeats, deps.settings, node, fresh_claim, snapshot.now
-    ):
+    if not is_usable or not _is_ready_condition_current(deps.heartbeats, deps.settings, snapshot, node, fresh_claim):
         return retry_at, ""
     # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
     node, _ = _patch_node(deps, snapshot.slot, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
@@ -266,19 +264,22 @@ def _open_gate(
 
 
 def _is_ready_condition_current(
-    heartbeats: HeartbeatTracker, settings: Settings, node: CoreNode, claim: NodeClaim, now: datetime
+    heartbeats: HeartbeatTracker, settings: Settings, snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim
 ) -> bool:
     """Return whether Ready=True is current, and not left over from before a power-off or suspend.
 
-    The operator only starts a startup Job while the Node is not Ready, so after such a Job the condition is current. An
-    adopted machine was never shut down by the operator. Any other machine that was already on must renew its Lease
-    between two reads, or stay Ready for longer than a dead Node would.
+    A status from before a confirmed power-off counts only if the Lease is renewed between two reads, as after a resume.
+    Apart from that, a startup Job starts only while the Node is not Ready, so after such a Job the condition is
+    current. An adopted machine was never shut down by the operator. Any other machine that was already on must renew
+    its Lease between two reads, or stay Ready for longer than a dead Node would.
     """
+    if snapshot.shutdown_record.is_status_at_power_off(node):
+        return heartbeats.renewed_recently(node)
     if claim.status.power_requested_at is not None or source_of(claim).machine_already_running:
         return True
-    started_at = claim.status.started_at or now
+    started_at = claim.status.started_at or snapshot.now
     unknown_by = started_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * settings.heartbeat_timeout)
-    return heartbeats.renewed_recently(node) or now >= unknown_by
+    return heartbeats.renewed_recently(node) or snapshot.now >= unknown_by
 
 
 def _timeout(claim: NodeClaim, message: str) -> OperationEnd:

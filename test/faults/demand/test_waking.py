@@ -307,9 +307,9 @@ def test_changing_templates_back_off_their_namespace_and_no_other(cluster):
         delete_pod(cluster)
         if not is_woken:
             break
-        assert number < 3
+        assert number < 5
         wait_until_off(cluster)
-    assert cluster.commands() == ["on", "off"] * 3
+    assert cluster.commands() == ["on", "off"] * 5
     cluster.create_namespace("other")
     add_pod(cluster, "p", "other")
     cluster.run(3)

@@ -1,0 +1,77 @@
+"""Decides whether pending pods can wait for a machine that is shutting down. See docs/design/wake-on-demand.md."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api.driver_catalog import is_relay
+from homelab_api.v2alpha1 import ClaimPhase
+from homelab_autoscaler.claim.availability import ObstacleKind
+from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
+from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.claim.availability import AvailabilityInput
+    from homelab_autoscaler.settings import Settings
+
+ENDED_BY_SHUTDOWN: Final = frozenset(
+    {
+        ObstacleKind.CLAIMED,
+        ObstacleKind.ON,
+        ObstacleKind.KUBELET_ALIVE,
+        ObstacleKind.JOB_RUNNING,
+        ObstacleKind.SHUTDOWN_PENDING,
+    }
+)
+"""The obstacles that disappear when a shutdown succeeds."""
+_STEP_TIMEOUT: Final = timedelta(minutes=5)
+"""How long pods wait for the drain, and then for the shutdown Job."""
+
+
+class ShutdownWait(NamedTuple):
+    """A shutdown that is making progress.
+
+    Attributes:
+        until: When pods stop waiting for it.
+        off_at: When the machine may boot again, if its power device has confirmed the power-off. Otherwise None.
+    """
+
+    until: datetime
+    off_at: datetime | None = None
+
+    def is_over(self, now: datetime) -> bool:
+        """Return whether the machine may boot, although its Node does not show that it is off."""
+        return self.off_at is not None and self.off_at <= now
+
+
+def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Settings) -> ShutdownWait | None:
+    """Return the slot's current or last shutdown, or None if it is overdue or the machine may not boot afterwards."""
+    slot, claims = inputs.slot, [claim for claim in inputs.claims if claim.active or claim.committed]
+    if any(claim.wants_machine or claim.phase is ClaimPhase.FAILED for claim in claims):
+        return None
+    record, power_on = ShutdownRecord.read(slot), PowerOnRecord.read(slot)
+    attempts = max([record.attempts, *(claim.status.shutdown_attempts for claim in claims)])
+    if attempts > 1 or find_power_cut(inputs.group) or (power_on is not None and power_on.is_manual):
+        return None
+    if record.ended_at is None or any(claim.uid != record.claim_uid for claim in claims):
+        starts = [record.drain_started_at, record.last_attempt_at]
+        starts += [at for c in claims for at in (c.metadata.deletion_timestamp, c.status.last_shutdown_attempt_at)]
+        wait = max((ShutdownWait(at + _STEP_TIMEOUT) for at in starts if at), default=None)
+    elif any(job.failed and job.name == record.job_name for job in inputs.jobs):
+        return None
+    else:
+        is_off = record.is_status_at_power_off(inputs.node)
+        until = record.ended_at + timedelta(seconds=settings.power_off_wait)
+        wait = ShutdownWait(until, record.ended_at + _minimum_off_time(slot) if is_off else None)
+    return wait if wait and now < wait.until else None
+
+
+def _minimum_off_time(slot: Node) -> timedelta:
+    drivers = slot.spec.power.drivers() if slot.spec.power else ()
+    return timedelta(seconds=POWER_CYCLE_PAUSE if any(is_relay(name, spec) for _, name, spec in drivers) else 0)
