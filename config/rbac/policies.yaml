@@ -721,6 +721,11 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/rollouts'' in variables.after) || ''infra.homecluster.dev/rollouts''
+      in variables.before && variables.before[''infra.homecluster.dev/rollouts''] == variables.after[''infra.homecluster.dev/rollouts'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/rollouts. Remove it from your
+      manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices''
       in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it
@@ -1121,9 +1126,9 @@ spec:
       && variables.after[key] == ''DeletedByHand''))'
   validations:
   - expression: oldObject != null || !(object.spec.request.call in ['Schedule', 'Adopt', 'ManualPowerOn', 'WakeOnDemand',
-      'Maintenance'])
+      'Maintenance', 'Rollout'])
     message: only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn, WakeOnDemand,
-      Maintenance. Use "Manual"
+      Maintenance, Rollout. Use "Manual"
     reason: Forbidden
   - expression: oldObject != null || object.spec.request.call in ['Manual', 'IncreaseSize'] || variables.mayForce
     message: you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC

@@ -8,7 +8,7 @@ docs/contributing/extending.md explains how to add a source.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
@@ -132,6 +132,7 @@ MAINTENANCE: Final = ClaimSource(
     kept_by_provider=True,
     manager_only=True,
 )
+ROLLOUT: Final = replace(MAINTENANCE, call=Call.ROLLOUT, description="a rollout")
 SCALE_DOWNS: Final = tuple(
     ClaimSource(call=call, description="Cluster Autoscaler", never_powers_on=True, cancelled_first=True)
     for call in (Call.DELETE_NODES, Call.DECREASE_TARGET_SIZE)
@@ -143,7 +144,17 @@ Until it is deleted, such a claim keeps a running machine on.
 
 SOURCES: Final = {
     source.call: source
-    for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL, MANUAL_POWER_ON, WAKE_ON_DEMAND, MAINTENANCE, *SCALE_DOWNS)
+    for source in (
+        AUTOSCALER,
+        SCHEDULE,
+        ADOPTION,
+        MANUAL,
+        MANUAL_POWER_ON,
+        WAKE_ON_DEMAND,
+        MAINTENANCE,
+        ROLLOUT,
+        *SCALE_DOWNS,
+    )
 }
 """Every source by its `Call`. Use it for records that store only the call, such as `status.lastClaim`."""
 
@@ -163,6 +174,8 @@ def describe_requester(claim: NodeClaim) -> str:
     source, name = source_of(claim), claim.spec.requested_by
     if name and source is WAKE_ON_DEMAND:
         return sanitize_message(name)
+    if name and source is ROLLOUT:
+        return f"{source.description} ({sanitize_message(name)})"
     if name and name != AUTOSCALER.requested_by and source in {AUTOSCALER, MANUAL}:
         return f"{MANUAL.description} ({sanitize_message(name)})"
     return source.description

@@ -6,29 +6,34 @@ Users and Cluster Autoscaler have no row, because they create and delete their c
 from __future__ import annotations
 
 from functools import partial
+from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.demand.idle import demand_intent_from_status
+from homelab_autoscaler.demand.rollout.intent import rollout_intent
 from homelab_autoscaler.lifecycle.intent import IntentRow
 from homelab_autoscaler.maintenance.plan import maintenance_intent
 from homelab_autoscaler.schedule.backend.slot import orphaned_claim_intent, schedule_intent
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from homelab_autoscaler.lifecycle.intent import Intent, IntentInput
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+    from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 
 def intent_table(
     schedule_states: ScheduleStateCache,
     demand_intent: Callable[[IntentInput], Intent] = demand_intent_from_status,
     is_autoscaler_connected: Callable[[], bool] = lambda: False,
+    predicted_rollouts: Mapping[str, RolloutRecord] = MappingProxyType({}),
 ) -> tuple[IntentRow, ...]:
     """Return the rows in order of precedence. The defaults are for `explain`, which runs outside the operator."""
     return (
         IntentRow(partial(schedule_intent, schedule_states), has_controller=True),
         IntentRow(orphaned_claim_intent),
         IntentRow(demand_intent, has_controller=True),
+        IntentRow(partial(rollout_intent, predicted_rollouts)),
         IntentRow(partial(maintenance_intent, is_autoscaler_connected), has_controller=True),
     )

@@ -9,7 +9,7 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers import group, job_monitor, maintenance, node_memory, observation, power_cycle, ups
 from homelab_autoscaler.controllers.claim import controller as claim_controller
-from homelab_autoscaler.controllers.demand import idle, wake
+from homelab_autoscaler.controllers.demand import idle, rollout, wake
 from homelab_autoscaler.controllers.demand.intent import DemandIntent
 from homelab_autoscaler.controllers.demand.workloads import Workloads
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
@@ -55,6 +55,7 @@ from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 
 class Controllers(NamedTuple):
@@ -71,7 +72,8 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     _register_informers(manager, options.namespace, options.schedule_namespace)
     schedule_states, calls = ScheduleStateCache(), options.autoscaler_calls
     demand = DemandIntent(Workloads(manager, settings.retry_interval), options.wake_trigger)
-    intent_rows = intent_table(schedule_states, demand, lambda: calls is not None and calls.is_connected)
+    rollouts: dict[str, RolloutRecord] = {}
+    intent_rows = intent_table(schedule_states, demand, lambda: calls is not None and calls.is_connected, rollouts)
     deps = ControllerDependencies(manager, settings, options, SlotSchedules(schedule_states), intent_rows)
     node_writer = NodeWriter(deps.client, deps.protection.removal_reason)
     agent_config = AgentConfigWriter(deps.client, node_writer, options.agent_namespace, options.namespace)
@@ -86,6 +88,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
     schedule_controller.setup(manager, deps, schedule_states, agent_config)
     shipped_schedules.setup(manager, deps)
     wake.setup(manager, deps, demand, enqueue_slot)
+    rollout.setup(manager, deps, demand.workloads, rollouts, enqueue_slot)
     if options.dry_run:
         return Controllers(deps, set())  # The other controllers would start work that they may not finish.
     idle.setup(manager, deps, demand.workloads)

@@ -28,7 +28,7 @@ class Trigger:
 
     def why_ignored(self, pod: PodSummary) -> str:
         """Return why the pod wakes no machine, whatever the machines are, or "" if it may wake one."""
-        state = pod.state
+        state, restriction = pod.state, self.why_namespace_ignored(pod.namespace)
         rules = (
             (pod.deleting, "it is being deleted"),
             (pod.ended, "it has finished"),
@@ -36,13 +36,7 @@ class Trigger:
             (state.is_gated, "it has scheduling gates. Remove spec.schedulingGates to let it be scheduled"),
             (pod.controller_kind == "DaemonSet", "it belongs to a DaemonSet"),
             (names.LABEL_JOB_TYPE in pod.metadata.labels, "it belongs to one of the operator's own Jobs"),
-            (
-                self.namespaces and pod.namespace not in self.namespaces,
-                (
-                    f'pods in namespace "{pod.namespace}" may not wake machines. To allow it, add the namespace to the '
-                    "Helm value wakeOnDemand.namespaces"
-                ),
-            ),
+            (restriction, restriction),
             (
                 state.priority < self.priority_cutoff,
                 (
@@ -54,3 +48,12 @@ class Trigger:
             (state.unschedulable_since is None, "the scheduler has not marked it Unschedulable"),
         )
         return next((reason for applies, reason in rules if applies), "")
+
+    def why_namespace_ignored(self, namespace: str) -> str:
+        """Return why the pods of a namespace wake no machine, or "" if they may."""
+        if not self.namespaces or namespace in self.namespaces:
+            return ""
+        return (
+            f'pods in namespace "{namespace}" may not wake machines. To allow it, add the namespace to the Helm value '
+            "wakeOnDemand.namespaces"
+        )

@@ -15,7 +15,14 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import ADOPTION, MAINTENANCE, WAKE_ON_DEMAND, describe_requester, source_of
+from homelab_autoscaler.claim.sources import (
+    ADOPTION,
+    MAINTENANCE,
+    ROLLOUT,
+    WAKE_ON_DEMAND,
+    describe_requester,
+    source_of,
+)
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
 from homelab_autoscaler.phase import unusable_reason
@@ -37,6 +44,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.models import IdleReport, MaintenanceReport
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
+_SHOWN_WHILE_BOOTING = frozenset({WAKE_ON_DEMAND, MAINTENANCE, ROLLOUT})
 _BLOCKING_CONDITIONS = (
     SlotCondition.UNKNOWN_GROUP,
     SlotCondition.INVALID_SLOT,
@@ -175,7 +183,7 @@ def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> st
             return _off_reason(machine, slot_schedules)
         case DisplayStatus.PENDING:
             return _describe_request(machine)
-        case DisplayStatus.BOOTING if machine.claim and source_of(machine.claim) in {WAKE_ON_DEMAND, MAINTENANCE}:
+        case DisplayStatus.BOOTING if machine.claim and source_of(machine.claim) in _SHOWN_WHILE_BOOTING:
             return f"{_describe_request(machine)}; {_describe_unfinished_job(machine) or _not_ready_reason(machine)}"
         case DisplayStatus.BOOTING | DisplayStatus.NOT_READY:
             return _describe_unfinished_job(machine) or _not_ready_reason(machine)

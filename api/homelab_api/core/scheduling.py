@@ -193,10 +193,27 @@ class PodTemplate(KubeModel):
     spec: SchedulingSpec = SchedulingSpec()
 
 
+class UpdateStrategy(KubeModel):
+    """How a DaemonSet replaces its pods."""
+
+    type: str = "RollingUpdate"
+
+
 class DaemonSetSpec(KubeModel):
     """The spec of a DaemonSet."""
 
     template: PodTemplate = PodTemplate()
+    update_strategy: UpdateStrategy = UpdateStrategy()
+
+
+class DaemonSetStatus(KubeModel):
+    """The progress of a DaemonSet's rollout."""
+
+    observed_generation: int = 0
+    desired_number_scheduled: int = 0
+    current_number_scheduled: int = 0
+    updated_number_scheduled: int = 0
+    number_available: int = 0
 
 
 class DaemonSetManifest(KubeObject):
@@ -205,3 +222,4 @@ class DaemonSetManifest(KubeObject):
     resource: ClassVar[ResourceInfo] = ResourceInfo("apps", "v1", "DaemonSet", "daemonsets")
 
     spec: DaemonSetSpec = DaemonSetSpec()
+    status: DaemonSetStatus = DaemonSetStatus()

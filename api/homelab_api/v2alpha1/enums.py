@@ -59,6 +59,8 @@ class Call(StrEnum):
     """The operator, for a pending pod in a pool with `wakeOnDemand`."""
     MAINTENANCE = "Maintenance"
     """The operator, for a machine that has been off for longer than its pool's `maintenance.afterOff`."""
+    ROLLOUT = "Rollout"
+    """The operator, for a DaemonSet or pod that waits on the kept Node of a machine that is off."""
     DELETE_NODES = "DeleteNodes"
     """A scale-down that homecluster-dev/homelab-autoscaler recorded. Such a claim never powers a machine on."""
     DECREASE_TARGET_SIZE = "DecreaseTargetSize"

@@ -129,6 +129,11 @@ class GroupSpec(Spec):
     """Power off the machines during a power cut, and bring them back when power returns."""
     maintenance: Maintenance | None = None
     """Boot machines that have been off for a long time, one at a time."""
+    wake_for_rollouts: bool | None = None
+    """Boot machines whose kept Node would block the rollout of a DaemonSet, or has a pod waiting on it.
+
+    The default is true if the pool has `wakeOnDemand` or `maintenance`.
+    """
     min_size: Size = 0
     """Minimum number of machines that Cluster Autoscaler keeps requested."""
     max_size: Size | None = None
@@ -202,3 +207,10 @@ class Group(TolerantObject):
     def uses_cluster_autoscaler(self) -> bool:
         """Whether the pool is offered to Cluster Autoscaler. With `wakeOnDemand.pods: All`, it is not."""
         return self.spec.wake_on_demand is None or self.spec.wake_on_demand.pods is not WakeFor.ALL
+
+    @property
+    def wakes_for_rollouts(self) -> bool:
+        """The value of `spec.wakeForRollouts`, or its default."""
+        spec = self.spec
+        is_default_on = spec.wake_on_demand is not None or spec.maintenance is not None
+        return is_default_on if spec.wake_for_rollouts is None else spec.wake_for_rollouts

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
 spec:
   group: 5spot.finos.org
   names:
@@ -654,6 +654,7 @@ spec:
                     - ManualPowerOn
                     - WakeOnDemand
                     - Maintenance
+                    - Rollout
                     - DeleteNodes
                     - DecreaseTargetSize
                 required:
@@ -1490,6 +1491,7 @@ spec:
                     - ManualPowerOn
                     - WakeOnDemand
                     - Maintenance
+                    - Rollout
                     - DeleteNodes
                     - DecreaseTargetSize
                 required:

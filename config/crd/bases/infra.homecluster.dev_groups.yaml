@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: groups.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
 spec:
   group: infra.homecluster.dev
   names:
@@ -538,6 +538,13 @@ spec:
                     type: string
                     maxLength: 64
                     default: UTC
+              wakeForRollouts:
+                description: 'Boot machines whose kept Node would block the rollout of a DaemonSet, or has a pod
+                  waiting on it.
+
+
+                  The default is true if the pool has `wakeOnDemand` or `maintenance`.'
+                type: boolean
               minSize:
                 description: Minimum number of machines that Cluster Autoscaler keeps requested.
                 type: integer

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
 spec:
   group: infra.homecluster.dev
   names:
@@ -101,6 +101,7 @@ spec:
                     - ManualPowerOn
                     - WakeOnDemand
                     - Maintenance
+                    - Rollout
                     - DeleteNodes
                     - DecreaseTargetSize
                     x-kubernetes-validations:

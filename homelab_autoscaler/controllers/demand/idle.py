@@ -16,6 +16,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import is_released_as_unneeded
+from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
 from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, needed_by, plan_releases
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -45,8 +46,6 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _REQUEST: Final = Request("", "all-pools")
-_MAX_PLANNING_SHARE: Final = 0.05
-"""The share of time that planning may take. With thousands of pods, plans become less frequent."""
 _SYNC_SECONDS: Final = 60.0
 """How long the pod cache may be unavailable, as after a restart, before the idle timers are reset."""
 
@@ -59,7 +58,7 @@ class IdleReconciler:
         self._workloads = workloads
         self._lock = threading.Lock()
         self._seen_pods: dict[str, PodSummary] = {}
-        self._next_plan_at = 0.0
+        self._throttle = PlanThrottle(deps.clock, deps.settings)
         self._unsynced_since: float | None = None
 
     def observe(self, obj: KubeObject | None) -> None:
@@ -71,12 +70,10 @@ class IdleReconciler:
                 self._seen_pods[obj.uid] = obj
 
     def reconcile(self, _request: Request) -> Result:
-        """Plan at most once per `requeue_delay`, because a busy cluster changes pods all the time."""
+        """Plan for all pools."""
         deps = self._deps
-        if (wait := self._next_plan_at - deps.clock.monotonic()) > 0:
+        if wait := self._throttle.begin():
             return Result(requeue_after=wait)
-        started_at = deps.clock.monotonic()
-        self._next_plan_at = started_at + deps.settings.requeue_delay
         self._clear_stale_timers()
         with self._lock:
             seen_pods, self._seen_pods = self._seen_pods, {}
@@ -86,8 +83,7 @@ class IdleReconciler:
         self._unsynced_since = None
         usage = Usage(view, deps.options.wake_trigger, now)
         plan = plan_releases(usage, deps.protection, deps.settings, seen_pods.values())
-        pause = min((deps.clock.monotonic() - started_at) / _MAX_PLANNING_SHARE, deps.settings.retry_interval)
-        self._next_plan_at = max(self._next_plan_at, started_at + pause)
+        self._throttle.end()
         delays, has_released = [deps.settings.idle_resync, *self._follow_ending_claims(usage)], False
         for candidate in plan:
             try:

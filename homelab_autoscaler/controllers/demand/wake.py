@@ -50,6 +50,7 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
+_NAME: Final = "wake"
 _REQUEST: Final = Request("", "all-pools")
 _SYNC_POLL_SECONDS: Final = 0.1
 _NOT_READY_EVENT_SECONDS: Final = 3600.0
@@ -102,12 +103,12 @@ class WakeReconciler:
         """
         deps, self._templates = self._deps, None
         if not self._is_in_use():
-            self._workloads.stop()
+            self._workloads.stop(_NAME)
             self._has_view = False
             self._predict(WakePlan())
             self._write_status(None, None)
             return Result()
-        self._workloads.start()
+        self._workloads.start(_NAME)
         view = self._workloads.view()
         if view is None:
             return self._wait_for_view()
@@ -258,17 +259,17 @@ def setup(
 
     def requests(obj: KubeObject) -> list[Request]:
         has_status = isinstance(obj, Group) and obj.status.wake_on_demand is not None
-        return [_REQUEST] if intent.workloads.is_running or has_status or _needs_workloads(obj) else []
+        return [_REQUEST] if intent.workloads.is_used_by(_NAME) or has_status or _needs_workloads(obj) else []
 
     def on_workload_change(obj: KubeObject | None) -> None:
-        if reconciler.is_relevant(obj):
+        if intent.workloads.is_used_by(_NAME) and reconciler.is_relevant(obj):
             controller.enqueue(_REQUEST)
 
     reconciler = WakeReconciler(deps, intent, enqueue_slot)
-    builder = ControllerBuilder(manager, "wake").watches(CoreNode, requests, in_informer_thread=True)
+    builder = ControllerBuilder(manager, _NAME).watches(CoreNode, requests, in_informer_thread=True)
     for kind in POOL_KINDS:
         namespace = deps.options.schedule_namespace if kind is ScheduledMachine else deps.options.namespace
         predicate = any_of(pool_changed, _own_status_changed) if kind is Group else None
         builder.watches(kind, requests, predicate, namespace=namespace, in_informer_thread=True)
-    controller = builder.complete(deps.denial_reporter.wrap(reconciler, "wake", lambda _: GLOBAL_KEY))
+    controller = builder.complete(deps.denial_reporter.wrap(reconciler, _NAME, lambda _: GLOBAL_KEY))
     intent.workloads.subscribe(on_workload_change)

@@ -1,4 +1,4 @@
-"""The watches of pods and their volumes, which run only while wake on demand is in use."""
+"""The watches of pods and their volumes, which run only while wake on demand is in use or a Node is kept."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class _Watch(NamedTuple):
 
 
 class Workloads:
-    """Provides a `ClusterView` from caches. The wake controller starts and stops the watches. This is thread-safe.
+    """Provides a `ClusterView` from caches. The watches run while a controller uses them. This is thread-safe.
 
     Args:
         retry_seconds: The minimum time between two starts of a kind's watch.
@@ -38,6 +38,7 @@ class Workloads:
         self._retry_seconds = retry_seconds
         self._lock = threading.Lock()
         self._watches: dict[type[KubeObject], _Watch] = {}
+        self._users: set[str] = set()
         self._subscribers: list[Callable[[KubeObject | None], None]] = []
 
     def subscribe(self, on_change: Callable[[KubeObject | None], None]) -> None:
@@ -49,9 +50,14 @@ class Workloads:
         """Whether the watches have been started."""
         return bool(self._watches)
 
-    def start(self) -> None:
+    def is_used_by(self, user: str) -> bool:
+        """Return whether the controller with this name has started the watches."""
+        return user in self._users
+
+    def start(self, user: str) -> None:
         """Start the watches that are not running, unless one has only just failed."""
         with self._lock:
+            self._users.add(user)
             for kind in WORKLOAD_KINDS:
                 old, now = self._watches.get(kind), self._clock.monotonic()
                 if old is None or (old.watch.error and now - old.started_at >= self._retry_seconds):
@@ -60,10 +66,11 @@ class Workloads:
                     is_repeated = old is not None and now - old.started_at < 3 * self._retry_seconds
                     self._watches[kind] = _Watch(watch, now, old.watch.error if old and is_repeated else None)
 
-    def stop(self) -> None:
-        """Stop all watches and drop their objects."""
+    def stop(self, user: str) -> None:
+        """Stop all watches and drop their objects, unless another controller uses them."""
         with self._lock:
-            while self._watches:
+            self._users.discard(user)
+            while self._watches and not self._users:
                 self._watches.popitem()[1].watch.stop()
 
     def find_failure(self) -> tuple[type[KubeObject], Exception] | None:

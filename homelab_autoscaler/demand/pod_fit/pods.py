@@ -31,6 +31,8 @@ _USED_ANNOTATIONS: Final = (
     names.ANNOTATION_WAKE_POOL,
     names.ANNOTATION_WAKE_SLOT,
 )
+_TEMPLATE_GENERATION: Final = "deprecated.daemonset.template.generation"
+"""Unlike `metadata.generation`, the API server increases it only when the pod template changes."""
 _TIME_ZONE: Final = re.compile(r"/etc/(localtime|timezone)/?|/usr/share/zoneinfo(/[-+\w/]*)?")
 _MAX_TEXT_LENGTH: Final = 512
 _MAX_REQUESTER_LENGTH: Final = 256
@@ -59,6 +61,7 @@ class PodState(NamedTuple):
         template: A digest that is the same for the replicas of a workload and for the runs of a CronJob.
         scheduled_at: When the pod was bound to its node, or None.
         has_restarted: Whether a container has been restarted.
+        awaits_kubelet: Whether the scheduler has bound the pod, and no kubelet has reported on it yet.
     """
 
     node_name: str = ""
@@ -77,6 +80,25 @@ class PodState(NamedTuple):
     template: str = ""
     scheduled_at: datetime | None = None
     has_restarted: bool = False
+    awaits_kubelet: bool = False
+
+
+class DaemonSetState(NamedTuple):
+    """The parts of a DaemonSet that describe its rollout.
+
+    Attributes:
+        template_generation: Changes with the pod template, also in a rollback.
+        node_name: The `nodeName` of the pod template, or "".
+        is_rolling: Whether its update strategy is `RollingUpdate`.
+        has_old_pods: Whether a node still has a pod of an earlier template.
+        is_available: Whether each node that should run a pod has an available one of the current template.
+    """
+
+    template_generation: str = ""
+    node_name: str = ""
+    is_rolling: bool = True
+    has_old_pods: bool = False
+    is_available: bool = False
 
 
 class _Summary(KubeObject):
@@ -144,6 +166,8 @@ class DaemonSetSummary(_Summary):
 
     resource: ClassVar[ResourceInfo] = DaemonSetManifest.resource
 
+    state: DaemonSetState = DaemonSetState()
+
     @classmethod
     def manifest_model(cls) -> type[KubeObject]:
         """Return the model of the JSON that `from_json` reads."""
@@ -154,7 +178,8 @@ class DaemonSetSummary(_Summary):
         """Summarize a DaemonSet manifest."""
         daemon_set = from_stored_json(DaemonSetManifest, body)
         needs = _needs_of(daemon_set, daemon_set.spec.template.spec, SchedulingStatus())
-        return cls.model_construct(metadata=_used_metadata(daemon_set.metadata), needs=needs)
+        metadata, state = _used_metadata(daemon_set.metadata), _rollout_state_of(daemon_set)
+        return cls.model_construct(metadata=metadata, needs=needs, state=state)
 
 
 def trim_pod(pod: JsonObject) -> JsonObject:
@@ -221,9 +246,23 @@ def _state_of(pod: PodManifest) -> PodState:
         scheduled_at=(scheduled and scheduled.last_transition_time) or pod.metadata.creation_timestamp
         if spec.node_name
         else None,
-        has_restarted=any(
-            entry.restart_count for entry in (*pod.status.container_statuses, *pod.status.init_container_statuses)
-        ),
+        has_restarted=any(entry.restart_count for entry in statuses),
+        # A pod that was created with `nodeName` has no PodScheduled condition until a kubelet adds all conditions.
+        awaits_kubelet=bool(spec.node_name) and scheduled is not None and "Initialized" not in conditions,
+    )
+
+
+def _rollout_state_of(daemon_set: DaemonSetManifest) -> DaemonSetState:
+    metadata, spec, status = daemon_set.metadata, daemon_set.spec, daemon_set.status
+    is_current = status.observed_generation >= (metadata.generation or 1)
+    finished = min(status.updated_number_scheduled, status.number_available)
+    return DaemonSetState(
+        # The annotations of a very large DaemonSet are not read.
+        template_generation=metadata.annotations.get(_TEMPLATE_GENERATION, f"spec {metadata.generation}"),
+        node_name=spec.template.spec.node_name,
+        is_rolling=spec.update_strategy.type == "RollingUpdate",
+        has_old_pods=status.updated_number_scheduled < status.current_number_scheduled,
+        is_available=is_current and finished >= status.desired_number_scheduled,
     )
 
 

@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -603,6 +603,12 @@ spec:
                   required:
                     - nut
                   type: object
+                wakeForRollouts:
+                  description: |-
+                    Boot machines whose kept Node would block the rollout of a DaemonSet, or has a pod waiting on it.
+
+                    The default is true if the pool has `wakeOnDemand` or `maintenance`.
+                  type: boolean
                 wakeOnDemand:
                   description: 'Power on machines for pending pods, and power off idle machines, without Cluster Autoscaler.'
                   properties:
@@ -903,7 +909,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1041,6 +1047,7 @@ spec:
                         - ManualPowerOn
                         - WakeOnDemand
                         - Maintenance
+                        - Rollout
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -1313,7 +1320,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1497,7 +1504,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6661,7 +6668,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -6909,7 +6916,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -7451,6 +7458,7 @@ spec:
                         - ManualPowerOn
                         - WakeOnDemand
                         - Maintenance
+                        - Rollout
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -8252,6 +8260,7 @@ spec:
                         - ManualPowerOn
                         - WakeOnDemand
                         - Maintenance
+                        - Rollout
                         - DeleteNodes
                         - DecreaseTargetSize
                       type: string
@@ -8540,7 +8549,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '9'
+    homelab-autoscaler.dev/schema: '10'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

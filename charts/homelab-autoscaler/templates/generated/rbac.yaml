@@ -582,8 +582,8 @@ spec:
           - nodeclaims/status
         scope: '*'
   validations:
-    - expression: 'oldObject != null || !(object.spec.request.call in [''Schedule'', ''Adopt'', ''ManualPowerOn'', ''WakeOnDemand'', ''Maintenance''])'
-      message: 'only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance. Use "Manual"'
+    - expression: 'oldObject != null || !(object.spec.request.call in [''Schedule'', ''Adopt'', ''ManualPowerOn'', ''WakeOnDemand'', ''Maintenance'', ''Rollout''])'
+      message: 'only the operator can set spec.request.call to one of Schedule, Adopt, ManualPowerOn, WakeOnDemand, Maintenance, Rollout. Use "Manual"'
       reason: Forbidden
     - expression: 'oldObject != null || object.spec.request.call in [''Manual'', ''IncreaseSize''] || variables.mayForce'
       message: 'you are not allowed to write a spec.request.call other than "Manual" or "IncreaseSize". Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
@@ -1746,6 +1746,9 @@ spec:
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node'' in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/rollouts'' in variables.after) || ''infra.homecluster.dev/rollouts'' in variables.before && variables.before[''infra.homecluster.dev/rollouts''] == variables.after[''infra.homecluster.dev/rollouts'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/rollouts. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
     - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices'' in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/shared-devices. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'

@@ -1,0 +1,151 @@
+"""The controller that stores which rollouts need a machine. The slot controller creates and releases their claims.
+
+One request covers all pools, because a namespace's daily limit applies to all of them together.
+"""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+import structlog
+
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
+from homelab_autoscaler.controllers.mappers import pool_changed
+from homelab_autoscaler.demand import events
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
+from homelab_autoscaler.lifecycle.events import DRY_RUN
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
+from homelab_autoscaler.slot.rollout_record import RolloutRecord
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.controllers.demand.workloads import Workloads
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.demand.rollout.plan import Wait
+
+log = structlog.get_logger(__name__)
+
+_NAME: Final = "rollout"
+_REQUEST: Final = Request("", "all-pools")
+_MAX_REPORTS_PER_PLAN: Final = 10
+_NOT_READY_EVENT_SECONDS: Final = 3600.0
+
+
+class RolloutReconciler:
+    """Keeps the `rollouts` annotation of each slot with a kept Node up to date, and reports the rollouts that wait.
+
+    Args:
+        predicted: In a dry run, this gets the records by slot UID instead.
+    """
+
+    def __init__(
+        self,
+        deps: ControllerDependencies,
+        workloads: Workloads,
+        predicted: dict[str, RolloutRecord],
+        enqueue_slot: Callable[[Request], None],
+    ) -> None:
+        self._deps, self._workloads = deps, workloads
+        self._predicted, self._enqueue_slot = predicted, enqueue_slot
+        self._throttle = PlanThrottle(deps.clock, deps.settings)
+        self._reported: set[tuple[str, str]] = set()
+
+    def keeps_node(self, slot: Node) -> bool:
+        """Return whether the slot's Node stays in the cluster while its machine is off."""
+        return slot.keeps_node(self._deps.cached.groups.get(slot.group, slot.namespace))
+
+    def reconcile(self, _request: Request) -> Result:
+        """Plan for all slots. Each record is one write, so a crash in between loses nothing."""
+        deps = self._deps
+        if wait := self._throttle.begin():
+            return Result(requeue_after=wait)
+        kept = [slot for slot in deps.cached.slots.list() if self.keeps_node(slot)]
+        if not kept:
+            self._workloads.stop(_NAME)
+            return Result()
+        self._workloads.start(_NAME)
+        if (view := self._workloads.view()) is None:
+            return self._wait_for_view(kept)
+        now = deps.clock.now()
+        plan = RolloutPlanner(view, deps.options.wake_trigger, deps.settings, now).plan()
+        self._throttle.end()
+        delays = [deps.settings.idle_resync, *((at - now).total_seconds() for at in plan.recheck_times)]
+        for slot, record in plan.records:
+            try:
+                self._store(slot, record)
+            except ApiError as error:  # The other machines must not wait for this one.
+                log.info("could not store rollouts", slot=slot.name, error=str(error))
+                delays.append(deps.settings.retry_interval if error.refused else deps.settings.requeue_delay)
+        if not self._report(plan.waits):
+            delays.append(deps.settings.requeue_delay)
+        return Result(requeue_after=min(delays))
+
+    def _wait_for_view(self, kept: Iterable[Node]) -> Result:
+        deps = self._deps
+        if (failure := self._workloads.find_failure()) is None:
+            return Result(requeue_after=deps.settings.requeue_delay)
+        kind, error = failure
+        message = f"no rollout wakes this machine, because {kind.resource.plural} cannot be watched: {error}"
+        for slot in islice(kept, _MAX_REPORTS_PER_PLAN):
+            deps.recorder.event(
+                slot, "Warning", events.NOT_READY, message, dedupe=(), dedupe_window=_NOT_READY_EVENT_SECONDS
+            )
+        return Result(requeue_after=deps.settings.retry_interval)
+
+    def _store(self, slot: Node, record: RolloutRecord) -> None:
+        if self._deps.options.dry_run:
+            old, self._predicted[slot.uid] = self._predicted.get(slot.uid, RolloutRecord()), record
+            if old.active.keys() != record.active.keys():
+                self._enqueue_slot(Request(slot.namespace, slot.name))
+        elif changes := RolloutRecord.changes(slot, record):
+            patch_metadata(self._deps.client, slot, {"annotations": changes})
+
+    def _report(self, waits: Iterable[Wait]) -> bool:
+        """Record an event on the DaemonSet and the pod of each new wait. Return False if some waits are left."""
+        deps, by_key = self._deps, {(wait.rollout.key, wait.message): wait for wait in waits}
+        self._reported &= by_key.keys()
+        new = [key for key in by_key if key not in self._reported]
+        for key in new[:_MAX_REPORTS_PER_PLAN]:
+            self._reported.add(key)
+            wait = by_key[key]
+            reason, message = events.WAKING_MACHINE, wait.message
+            if wait.blocker:
+                reason, message = events.NO_MACHINE_TO_WAKE, f"{message}. {wait.fix}"
+            elif deps.options.dry_run:
+                reason, message = DRY_RUN, f"would wake machine {wait.slot.name}; the operator is in dry-run mode"
+            for obj in {obj.uid: obj for obj in (wait.rollout.owner, *wait.rollout.pods[:1])}.values():
+                deps.recorder.event(obj, "Warning" if wait.blocker else "Normal", reason, message, once="/".join(key))
+        return len(new) <= _MAX_REPORTS_PER_PLAN
+
+
+def setup(
+    manager: Manager,
+    deps: ControllerDependencies,
+    workloads: Workloads,
+    predicted: dict[str, RolloutRecord],
+    enqueue_slot: Callable[[Request], None],
+) -> None:
+    """Register the rollout controller. It reconciles nothing until a slot keeps its Node."""
+
+    def requests(obj: KubeObject) -> list[Request]:
+        may_start = isinstance(obj, Group) or (isinstance(obj, Node) and reconciler.keeps_node(obj))
+        return [_REQUEST] if may_start or workloads.is_used_by(_NAME) else []
+
+    def on_workload_change(obj: KubeObject | None) -> None:
+        is_on_machine = isinstance(obj, PodSummary) and deps.cached.slots_for_node(obj.state.node_name)
+        if workloads.is_used_by(_NAME) and (is_on_machine or obj is None or isinstance(obj, DaemonSetSummary)):
+            controller.enqueue(_REQUEST)
+
+    reconciler = RolloutReconciler(deps, workloads, predicted, enqueue_slot)
+    builder = ControllerBuilder(manager, _NAME).watches(CoreNode, requests, in_informer_thread=True)
+    for kind in (Group, Node, NodeClaim):
+        predicate = pool_changed if kind is Group else None
+        builder.watches(kind, requests, predicate, namespace=deps.options.namespace, in_informer_thread=True)
+    controller = builder.complete(reconciler)
+    workloads.subscribe(on_workload_change)

@@ -1,0 +1,106 @@
+"""Finds the DaemonSets and pods that expect a Node to work, even while its machine is off."""
+
+from __future__ import annotations
+
+import hashlib
+from collections import defaultdict
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.core import Taint
+from homelab_autoscaler.demand.pod_fit.fit import why_excluded
+from homelab_autoscaler.demand.pod_fit.needs import TaintToleration
+from homelab_autoscaler.demand.pod_fit.rooms import DRAIN_TAINTS, current_rooms
+from homelab_autoscaler.demand.usage import is_workload
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from homelab_api.core import CoreNode
+    from homelab_autoscaler.demand.pod_fit.fit import Room
+    from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+
+_DAEMON_TOLERATIONS: Final = (
+    *(TaintToleration(key, effect="NoExecute") for key in (names.TAINT_NOT_READY, names.TAINT_UNREACHABLE)),
+    *(TaintToleration(f"node.kubernetes.io/{resource}-pressure") for resource in ("disk", "memory", "pid")),
+    TaintToleration(names.TAINT_UNSCHEDULABLE),
+)
+"""See https://kubernetes.io/docs/concepts/workloads/controllers/daemonset/#taints-and-tolerations."""
+_OFF_TAINTS: Final = (*DRAIN_TAINTS, Taint(key=names.TAINT_UNREACHABLE, effect="NoSchedule"))
+
+
+@dataclass(frozen=True, slots=True)
+class Rollout:
+    """One version of a DaemonSet, or the pods of another controller, as seen from one Node.
+
+    Attributes:
+        key: Identifies the version or the controller in a `RolloutRecord`.
+        owner: The DaemonSet, or one of the pods.
+        pods: Its unfinished pods on the Node.
+        needs_node: Whether the rollout cannot end while the Node's kubelet is not running.
+        is_available: Whether nothing is left to wait for.
+    """
+
+    key: str
+    owner: DaemonSetSummary | PodSummary
+    pods: Sequence[PodSummary]
+    needs_node: bool
+    is_available: bool
+
+    @property
+    def subject(self) -> str:
+        """The owner for messages, such as "DaemonSet kube-system/cilium"."""
+        return f"{self.owner.resource.kind} {self.owner.namespace}/{self.owner.name}"
+
+
+def find_daemon_set_rollouts(
+    daemon_sets: Iterable[DaemonSetSummary], node: CoreNode, pods: Iterable[PodSummary]
+) -> Iterator[Rollout]:
+    """Yield the current version of each DaemonSet. `pods` are those on the Node.
+
+    A pod there counts even if the DaemonSet no longer targets the Node, because it uses up `maxUnavailable`.
+    """
+    room, by_owner = _room_of(node), _by_controller(pods)
+    for daemon_set in daemon_sets:
+        own, state = by_owner.get(daemon_set.uid, []), daemon_set.state
+        key = _digest(f"{daemon_set.uid}/{state.template_generation}")
+        yield Rollout(key, daemon_set, own, bool(own) or _targets(daemon_set, room), state.is_available)
+
+
+def find_pod_rollouts(pods: Iterable[PodSummary]) -> Iterator[Rollout]:
+    """Yield the controllers, other than DaemonSets, of the pods on a Node."""
+    for controller, own in _by_controller(pod for pod in pods if is_workload(pod) and not pod.deleting).items():
+        waiting = [pod for pod in own if pod.state.awaits_kubelet]
+        is_available = all(pod.state.is_ready for pod in own)
+        yield Rollout(_digest(controller), (waiting or own)[0], waiting, bool(waiting), is_available)
+
+
+def counts_node_while_off(daemon_set: DaemonSetSummary, node: CoreNode) -> bool:
+    """Return whether the DaemonSet wants a pod on the Node while the machine is off, so that it is never ready."""
+    room = _room_of(node)
+    return _targets(daemon_set, replace(room, taints=(*room.taints, *_OFF_TAINTS)))
+
+
+def _targets(daemon_set: DaemonSetSummary, room: Room) -> bool:
+    needs = daemon_set.needs
+    if needs.problem or daemon_set.state.node_name not in {"", room.name}:
+        return False
+    return why_excluded(needs.rules, (*needs.tolerations, *_DAEMON_TOLERATIONS), room) is None
+
+
+def _room_of(node: CoreNode) -> Room:
+    return current_rooms([node], ())[node.name]
+
+
+def _by_controller(pods: Iterable[PodSummary]) -> dict[str, list[PodSummary]]:
+    """Group the unfinished pods by the UID of their controller, or else by their template."""
+    groups = defaultdict(list)
+    for pod in sorted((pod for pod in pods if not pod.ended), key=lambda pod: pod.key):
+        owner = pod.metadata.controller_owner()
+        groups[owner.uid if owner else f"{pod.namespace}/{pod.state.template}"].append(pod)
+    return groups
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:10]

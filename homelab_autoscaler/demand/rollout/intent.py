@@ -1,0 +1,65 @@
+"""Requests a machine while its slot's record has an active rollout.
+
+This reads no pods, so the time limits also hold while the operator cannot watch them.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.sources import ROLLOUT, source_of
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
+from homelab_autoscaler.lifecycle.intent import Intent, expiry_intent
+from homelab_autoscaler.slot.rollout_record import RolloutRecord
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.lifecycle.intent import IntentInput
+    from homelab_autoscaler.slot.rollout_record import ActiveRollout
+
+ROLLOUT_TIMEOUT: Final = timedelta(minutes=15)
+"""How long one rollout keeps a running machine on at most."""
+_FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.MACHINE_GONE}
+"""If a claim ends for one of these reasons, the machine is not woken again for the same rollout."""
+
+
+def rollout_intent(predicted: Mapping[str, RolloutRecord], inputs: IntentInput) -> Intent:
+    """Request the machine for its active rollouts, or release it. `predicted` has a dry run's records by slot UID."""
+    snapshot, now = inputs.snapshot, inputs.snapshot.now
+    slot, group, claim = snapshot.slot, snapshot.group, snapshot.owning_claim
+    record = predicted.get(slot.uid) or RolloutRecord.read(slot)
+    if record and group and group.wakes_for_rollouts and slot.keeps_node(group):
+        for entry in record.active.values():
+            end = ends_at(entry, slot, snapshot.claims, snapshot.node)
+            if end is None or now < end:
+                request = ClaimRequest(ROLLOUT, group.spec.max_node_provision_time, requested_by=entry.subject)
+                return Intent(request=request, recheck_at=end)
+    if claim is None or source_of(claim) is not ROLLOUT:
+        return Intent()
+    # Like an expiry, the release waits for an upgrade tool that has cordoned the node in the meantime.
+    spec = claim.spec.model_copy(update={"expires_at": min(claim.status.ready_at or now, now)})
+    return expiry_intent(snapshot, claim.model_copy(update={"spec": spec}))
+
+
+def ends_at(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim], node: CoreNode | None) -> datetime | None:
+    """Return when the rollout stops or stopped requesting the machine even if it is unfinished. None before a boot."""
+    last, limit = slot.status.last_claim, entry.since + ROLLOUT_TIMEOUT
+    if last and last.finished_at and last.finished_at > entry.since:
+        has_timed_out = last.reason is Reason.EXPIRED and last.reached_ready and last.finished_at >= limit
+        if has_timed_out or last.reason in _FINAL_REASONS:
+            return entry.since
+    active = [claim for claim in claims if claim.active]
+    if any(claim.deleting and end_reason(claim) in _FINAL_REASONS for claim in active):
+        return entry.since
+    ready_at = next((claim.status.ready_at for claim in active if claim.phase is ClaimPhase.READY), None)
+    if ready_at is None:
+        return None
+    ready = node.condition("Ready") if node else None  # A handover must not restart the timer.
+    return max(limit, min(ready_at, (ready and ready.last_transition_time) or ready_at) + ROLLOUT_TIMEOUT)

@@ -1,0 +1,272 @@
+"""Decides which rollouts keep a machine on, and why the others wait. The controller, `doctor` and `explain` use it."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from functools import cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from homelab_api import names
+from homelab_api.meta import abbreviate, format_time
+from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
+from homelab_autoscaler.claim.availability import ObstacleKind, find_obstacles, is_ready_for_handover
+from homelab_autoscaler.claim.sources import ROLLOUT, source_of
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.rollout.detect import find_daemon_set_rollouts, find_pod_rollouts
+from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at
+from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.ignored_pods import is_ignored
+from homelab_autoscaler.slot.rollout_record import ActiveRollout, RolloutRecord, RolloutWake
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import Group
+    from homelab_autoscaler.claim.availability import AvailabilityInput
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.rollout.detect import Rollout
+    from homelab_autoscaler.demand.trigger import Trigger
+    from homelab_autoscaler.settings import Settings
+
+_MIN_AVAILABLE_TIME: Final = timedelta(seconds=30)
+"""Helm and Flux poll, and must see that the rollout has ended before the machine's pod becomes unavailable again."""
+_DAY: Final = timedelta(days=1)
+_MAX_DAILY_WAKES: Final = 6
+_BLOCKED_RECHECK: Final = timedelta(seconds=30)
+_SHUTTING_DOWN: Final = frozenset(
+    {
+        ObstacleKind.CLAIMED,
+        ObstacleKind.ON,
+        ObstacleKind.KUBELET_ALIVE,
+        ObstacleKind.JOB_RUNNING,
+        ObstacleKind.SHUTDOWN_PENDING,
+    }
+)
+# These limits keep a record readable.
+_MAX_DAEMON_SETS: Final = 512
+_MAX_ACTIVE: Final = 16
+_MAX_WAKES: Final = 96
+_MAX_SUBJECT_LENGTH: Final = 200
+
+
+class Wait(NamedTuple):
+    """A rollout that waits for a machine that is off.
+
+    Attributes:
+        rollout: The rollout.
+        slot: The machine's slot.
+        blocker: Why the machine is not woken, worded to follow "because". "" if it is.
+    """
+
+    rollout: Rollout
+    slot: Node
+    blocker: str
+
+    @property
+    def message(self) -> str:
+        """The text for events, `doctor` and `explain`."""
+        waits = f"{self.rollout.subject} waits for machine {self.slot.name}"
+        return f"{waits}, which is not woken because {self.blocker}" if self.blocker else f"{waits}, which is woken"
+
+    @property
+    def fix(self) -> str:
+        """How to go on despite the blocker. All machines have to be on together."""
+        return (
+            f"Resolve that, or power the machines on with `homelab-autoscaler claim --pool {self.slot.group} --for 30m`"
+        )
+
+
+@dataclass(slots=True)
+class RolloutPlan:
+    """The result of `RolloutPlanner.plan`.
+
+    Attributes:
+        records: Each slot with a kept Node, and the record that it should have.
+        waits: The rollouts that wait for a machine.
+        recheck_times: When the passing of time may change the plan.
+    """
+
+    records: list[tuple[Node, RolloutRecord]] = field(default_factory=list)
+    waits: list[Wait] = field(default_factory=list)
+    recheck_times: list[datetime] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class _Machine:
+    """A slot whose Node is kept, and its stored record."""
+
+    inputs: AvailabilityInput
+    group: Group
+    node: CoreNode
+    record: RolloutRecord
+
+    @property
+    def is_on(self) -> bool:
+        return observed_power(self.node) is PowerState.ON
+
+    @property
+    def is_requested(self) -> bool:
+        return any(claim.wants_machine for claim in self.inputs.claims)
+
+
+class RolloutPlanner:
+    """Plans for one view of the cluster at one time. It makes no API requests."""
+
+    def __init__(self, view: ClusterView, trigger: Trigger, settings: Settings, now: datetime) -> None:
+        self._view, self._trigger, self._settings = view, trigger, settings
+        self._now = now.replace(microsecond=0)
+        self._schedules = SlotSchedules(ScheduleStateCache())
+        self._plan = RolloutPlan()
+        self._wakes: dict[str, dict[str, datetime]] = defaultdict(dict)
+        """By namespace, when each rollout first woke a machine."""
+
+    def plan(self) -> RolloutPlan:
+        """Return the plan for all pools. Call this only once."""
+        machines = list(self._find_machines())
+        for machine in machines:
+            self._count_wakes(machine.record)
+        for machine in machines:
+            self._plan.records.append((machine.inputs.slot, self._next_record(machine)))
+        return self._plan
+
+    def _find_machines(self) -> Iterator[_Machine]:
+        for slot in self._view.all(Node):
+            group, node = self._view.group_of(slot), self._view.node_of(slot)
+            if group and node and slot.keeps_node(group) and not (slot.deleting or node.deleting):
+                record = RolloutRecord.read(slot) or self._first_record(node)
+                wakes = {key: wake for key, wake in record.wakes.items() if abs(self._now - wake.at) < _DAY}
+                yield _Machine(self._view.availability(slot), group, node, replace(record, wakes=wakes))
+
+    def _first_record(self, node: CoreNode) -> RolloutRecord:
+        """Treat each DaemonSet as finished, unless it evidently was created or changed after the machine went off."""
+        ready = node.condition("Ready")
+        off_since = ready.last_transition_time if ready and ready.status != "True" else None
+
+        def is_new(rollout: Rollout) -> bool:
+            created_at, is_replaced = rollout.owner.metadata.creation_timestamp, any(p.deleting for p in rollout.pods)
+            is_changed = (
+                is_replaced and isinstance(rollout.owner, DaemonSetSummary) and rollout.owner.state.has_old_pods
+            )
+            return off_since is not None and (is_changed or (created_at is not None and created_at > off_since))
+
+        return RolloutRecord(finished=[rollout.key for rollout in self._versions(node) if not is_new(rollout)])
+
+    @cached_property
+    def _daemon_sets(self) -> list[DaemonSetSummary]:
+        rolling = (entry for entry in self._view.all(DaemonSetSummary) if entry.state.is_rolling and not entry.deleting)
+        return sorted(rolling, key=lambda entry: (entry.metadata.creation_timestamp or self._now, entry.uid))
+
+    def _versions(self, node: CoreNode) -> Iterator[Rollout]:
+        return find_daemon_set_rollouts(self._daemon_sets[:_MAX_DAEMON_SETS], node, self._view.pods_on(node.name))
+
+    def _may_wake(self, pod: PodSummary, group: Group) -> bool:
+        is_own = names.LABEL_JOB_TYPE in pod.metadata.labels
+        return pod.state.priority >= self._trigger.priority_cutoff and not is_own and not is_ignored(pod, group)
+
+    def _next_record(self, machine: _Machine) -> RolloutRecord:
+        old, new = machine.record, RolloutRecord(wakes=dict(machine.record.wakes))
+        pods = [pod for pod in self._view.pods_on(machine.node.name) if self._may_wake(pod, machine.group)]
+        waiting: list[Rollout] = []
+        for rollout in (*self._versions(machine.node), *find_pod_rollouts(pods)):
+            daemon_set = rollout.owner if isinstance(rollout.owner, DaemonSetSummary) else None
+            if rollout.key in old.active and machine.group.wakes_for_rollouts:
+                if entry := self._follow(machine, rollout):
+                    new.active[rollout.key] = entry
+                    self._report(machine, rollout, self._why_unavailable(machine))
+                elif daemon_set:
+                    new.finished.append(rollout.key)
+            elif daemon_set and rollout.key in old.finished:
+                new.finished.append(rollout.key)
+                if rollout.needs_node and daemon_set.state.has_old_pods and not machine.is_requested:
+                    self._report(machine, rollout, "it is woken only once for each change")
+            elif daemon_set and machine.is_on and (rollout.is_available or not rollout.needs_node):
+                new.finished.append(rollout.key)
+            elif rollout.needs_node and (daemon_set or not (machine.is_on or machine.is_requested)):
+                waiting.append(rollout)
+        for rollout in waiting:
+            self._start(machine, rollout, new)
+        newest = sorted(new.wakes.items(), key=lambda item: item[1].at)[-_MAX_WAKES:]
+        return replace(new, wakes=dict(newest))
+
+    def _follow(self, machine: _Machine, rollout: Rollout) -> ActiveRollout | None:
+        """Return the updated entry of an active rollout, or None if it has ended."""
+        inputs, now, entry = machine.inputs, self._now, machine.record.active[rollout.key]
+        is_ready = machine.is_on and any(claim.phase is ClaimPhase.READY for claim in inputs.claims)
+        available_since = min(entry.available_since or now, now) if is_ready and rollout.is_available else None
+        entry = replace(entry, since=min(entry.since, now), available_since=available_since)
+        times = (
+            ends_at(entry, inputs.slot, inputs.claims, inputs.node),
+            available_since and available_since + _MIN_AVAILABLE_TIME,
+        )
+        end = min(filter(None, times), default=None)
+        if end is not None and end <= now:
+            return None
+        self._plan.recheck_times += [end] if end else []
+        return entry
+
+    def _start(self, machine: _Machine, rollout: Rollout, record: RolloutRecord) -> None:
+        """Add the rollout to the record's active ones, unless it has to wait."""
+        is_wake = not self._is_on_anyway(machine)
+        blocker = self._why_not_allowed(machine, rollout) or (self._why_limited(machine, rollout) if is_wake else "")
+        blocker = blocker or self._why_unavailable(machine)
+        self._report(machine, rollout, blocker)
+        if blocker or self._is_shutting_down(machine) or len(record.active) >= _MAX_ACTIVE:
+            return
+        record.active[rollout.key] = ActiveRollout(abbreviate(rollout.subject, _MAX_SUBJECT_LENGTH), self._now)
+        if is_wake:
+            record.wakes[rollout.key] = RolloutWake(rollout.owner.namespace, self._now)
+            self._count_wakes(record)
+
+    def _is_on_anyway(self, machine: _Machine) -> bool:
+        """Return whether a further rollout costs no wake. A series of rollouts must not keep a machine on for ever."""
+        recent = self._now - ROLLOUT_TIMEOUT
+        claims = (claim for claim in machine.inputs.claims if claim.wants_machine)
+        return any(source_of(claim) is not ROLLOUT or (claim.status.ready_at or self._now) > recent for claim in claims)
+
+    def _is_shutting_down(self, machine: _Machine) -> bool:
+        if machine.is_requested or is_ready_for_handover(machine.inputs):
+            return False
+        return any(find_obstacles(machine.inputs, self._now, self._settings))
+
+    def _why_not_allowed(self, machine: _Machine, rollout: Rollout) -> str:
+        if not machine.group.wakes_for_rollouts:
+            return f"pool {machine.group.name} does not have spec.wakeForRollouts: true"
+        namespace = rollout.owner.namespace
+        return "" if namespace == "kube-system" else self._trigger.why_namespace_ignored(namespace)
+
+    def _why_limited(self, machine: _Machine, rollout: Rollout) -> str:
+        if earlier := machine.record.wakes.get(rollout.key):
+            return f"the same controller has woken it before. The next wake is at {format_time(earlier.at + _DAY)}"
+        wakes = self._wakes[rollout.owner.namespace]
+        times = sorted(set(wakes.values()) - {self._now})  # Simultaneous rollouts share one boot.
+        if rollout.key in wakes or len(times) < _MAX_DAILY_WAKES:
+            return ""
+        until = format_time(times[-_MAX_DAILY_WAKES] + _DAY)
+        return f"its namespace has caused {_MAX_DAILY_WAKES} wakes within a day. The next wake is at {until}"
+
+    def _why_unavailable(self, machine: _Machine) -> str:
+        """Return what outranks a wake, or "". A shutdown only delays it."""
+        inputs, now = machine.inputs, self._now
+        obstacles = (entry for entry in find_obstacles(inputs, now, self._settings) if entry.kind not in _SHUTTING_DOWN)
+        closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), now)
+        if machine.is_on and machine.is_requested:
+            return ""
+        blocker = next(obstacles, None) or closed
+        return blocker.message if blocker else "its pool is frozen" if find_active_freeze(machine.group, now) else ""
+
+    def _count_wakes(self, record: RolloutRecord) -> None:
+        for key, wake in record.wakes.items():
+            times = self._wakes[wake.namespace]
+            times[key] = min(wake.at, times.get(key, wake.at))
+
+    def _report(self, machine: _Machine, rollout: Rollout, blocker: str) -> None:
+        if not machine.is_on:
+            self._plan.waits.append(Wait(rollout, machine.inputs.slot, blocker))
+            self._plan.recheck_times += [self._now + _BLOCKED_RECHECK] if blocker else []

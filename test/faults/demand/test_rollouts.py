@@ -1,0 +1,353 @@
+"""A machine whose kept Node would block a rollout is woken once, and powers off again."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE, run_sync
+from virtual.daemon_sets import OFF_THE_HOST, DaemonSet
+from virtual.dry_run import predict
+from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import BATTERY, MAINS, UPS_SPEC
+
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, NodeReclaim
+from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
+from homelab_autoscaler.slot.rollout_record import RolloutRecord
+from kube_sandbox.apimachinery import resources
+from kube_sandbox.controllers.replicas import REPLICA_SETS
+from kube_sandbox.kubelet.runtime import READY_SECONDS
+
+ON_DEMAND = {"wakeOnDemand": {"idleTimeout": "1h"}}
+NEVER_READY = {READY_SECONDS: "-1"}
+CYCLE = ["on", "off"]
+EVERY_TAINT = [{"operator": "Exists"}]
+
+
+def sleeping_pool(cluster, machines="m", pool=ON_DEMAND, *, graceful=False, **daemon_set):
+    """Run a DaemonSet on the node "small" and on the machines, and power the machines off. Return the DaemonSet."""
+    cluster.apply_group(**{"nodeObjects": "Keep", "template": {"capacity": CAPACITY}, **pool})
+    cluster.add_machine("small", on=True, create_slot=False, boot_seconds=1)
+    agent = DaemonSet(cluster, **daemon_set)
+    for name in machines:
+        cluster.add_machine(name, boot_seconds=20, announce_shutdown=graceful)
+    claims = [cluster.create_claim(name, Call.MANUAL) for name in machines]
+    cluster.run(40)
+    assert agent.is_rolled_out()
+    assert all(cluster.phase(claim) == "ready" for claim in claims)
+    for claim in claims:
+        cluster.delete_claim(claim, "DeletedByHand")
+    wait_until_off(cluster)
+    return agent
+
+
+def wait_until_off(cluster, within=300):
+    seconds = cluster.until("off", lambda: not any(claim.active for claim in cluster.claims()), within, step=5)
+    cluster.run(15)
+    return seconds
+
+
+def boots(cluster, machine="m"):
+    """Return the number of boots since `sleeping_pool`."""
+    return cluster.commands(machine).count("on") - 1
+
+
+def sources(cluster):
+    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine]
+
+
+def warnings(cluster, kind="DaemonSetSummary"):
+    return [event.message for event in cluster.reported if (event.kind, event.reason) == (kind, "NoMachineToWake")]
+
+
+def create_replica_set(cluster, name="app", **spec):
+    pod = {"containers": [{"name": "c", "image": "app"}], "tolerations": EVERY_TAINT, **spec}
+    pod |= {"nodeSelector": {"kubernetes.io/hostname": "node-m"}}
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
+    body = {"metadata": {"name": name}, "spec": {"selector": {"matchLabels": {"app": name}}, "template": template}}
+    run_sync(cluster.plane.server.local().create(resources.path(REPLICA_SETS, NAMESPACE), body))
+
+
+@pytest.mark.slow
+def test_upgrade_wakes_all_machines_and_releases_none_before_it_has_been_available_for_30_s(cluster):
+    agent = sleeping_pool(cluster, "ab", graceful=True)
+    cluster.apply_group(bootSpacing="1m", maxSize=1)
+    agent.set_image("v2")
+    cluster.until("rolled out", agent.is_rolled_out, within=150)
+    assert {claim.spec.requested_by for claim in cluster.claims() if claim.active} == {"DaemonSet lab/agent"}
+    cluster.run(20)
+    cluster.restart()
+    cluster.run(7)
+    assert sources(cluster) == [Call.ROLLOUT] * 2
+    cluster.run(6)
+    assert sources(cluster) == []
+    cluster.run(600)
+    assert [cluster.commands(name) for name in "ab"] == [CYCLE * 2] * 2
+    assert warnings(cluster) == []
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("pool", [{"maintenance": {}}, {"wakeForRollouts": True}])
+def test_first_install_and_rollback_each_wake_the_machine_once(cluster, pool):
+    agent = sleeping_pool(cluster, pool=pool)
+    second = DaemonSet(cluster, "second")
+    for number, (daemon_set, image) in enumerate([(second, None), (agent, "v2"), (agent, "v1")], 1):
+        if image:
+            daemon_set.set_image(image)
+        cluster.run(2)
+        cluster.until("rolled out", daemon_set.is_rolled_out, within=60)
+        wait_until_off(cluster)
+        assert boots(cluster) == number
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("graceful", [False, True])
+def test_no_machine_boots_in_a_day_without_a_rollout(cluster, graceful):
+    agent = sleeping_pool(cluster, graceful=graceful)
+    agent.patch({"metadata": {"labels": {"chart": "2"}}, "spec": {"minReadySeconds": 5}})
+    DaemonSet(cluster, "on-delete", strategy={"type": "OnDelete"}).set_image("v2")
+    DaemonSet(cluster, "elsewhere", nodeSelector={"kubernetes.io/hostname": "node-small"})
+    DaemonSet(cluster, "intolerant", tolerations=[])
+    create_pending_pod(cluster.client, "named", nodeName="node-m", tolerations=EVERY_TAINT)
+    create_replica_set(cluster, "named", nodeName="node-m")
+    for _ in range(2):
+        cluster.run(12 * 3600)
+        cluster.restart()
+    assert (cluster.commands(), warnings(cluster)) == (CYCLE, [])
+
+
+@pytest.mark.slow
+def test_old_pod_wakes_the_machine_although_the_daemon_set_does_not_tolerate_its_node(cluster):
+    agent = sleeping_pool(cluster, tolerations=[])
+    cluster.kill_operator()
+    agent.set_image("v2")
+    cluster.run(60)
+    cluster.start()
+    cluster.until("rolled out", agent.is_rolled_out, within=60)
+    wait_until_off(cluster)
+    assert cluster.commands() == CYCLE * 2
+
+
+@pytest.mark.exhaustive
+def test_deleted_node_needs_no_wake(cluster):
+    agent = sleeping_pool(cluster, pool=ON_DEMAND | {"nodeObjects": "Delete"})
+    agent.set_image("v2")
+    cluster.run(180)
+    assert (agent.is_rolled_out(), cluster.commands()) == (True, CYCLE)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("can_watch", [True, False])
+def test_version_that_never_becomes_ready_keeps_the_machine_on_once_for_15_minutes(cluster, can_watch):
+    agent = sleeping_pool(cluster)
+    agent.set_image("v2", NEVER_READY)
+    cluster.run(600)
+    cluster.restart()
+    cluster.run(5)
+    if not can_watch:
+        cluster.intercept_requests(lambda _, target: (403, b"{}") if "daemonsets" in target else None)
+        for watch in cluster.operator.cache.watches:
+            watch.fail(ForbiddenError("denied", status=403))
+    cluster.run(300)
+    assert sources(cluster) == [Call.ROLLOUT]
+    cluster.run(30)
+    assert sources(cluster) == []
+    cluster.run(3600)
+    assert cluster.commands() == CYCLE * 2
+    assert "only once for each change" in warnings(cluster)[-1] or not can_watch
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("ending", ["failed boot", "unclaim"])
+def test_wake_that_ends_early_is_not_repeated(cluster, ending):
+    agent = sleeping_pool(cluster)
+    if ending == "failed boot":
+        cluster.make_unbootable("m")
+    agent.set_image("v2", NEVER_READY)
+    cluster.run(60)
+    if ending == "unclaim":
+        cluster.delete_claim(next(claim for claim in cluster.claims() if claim.active), "DeletedByHand")
+    cluster.run(3600)
+    assert (boots(cluster), cluster.power()) == (1, "off")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("seconds_after_release", "expected_boots"), [(-3, 1), (8, 2)])
+def test_change_around_a_release_is_not_missed(cluster, seconds_after_release, expected_boots):
+    agent = sleeping_pool(cluster)
+    cluster.create_claim("m", Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=120))
+    cluster.run(120 + seconds_after_release)
+    agent.set_image("v2", {READY_SECONDS: "20"})
+    cluster.until("rolled out", agent.is_rolled_out, within=200)
+    wait_until_off(cluster)
+    assert boots(cluster) == expected_boots
+
+
+@pytest.mark.exhaustive
+def test_machine_stays_on_after_the_rollout_for_a_pod_or_a_cordon(cluster):
+    agent = sleeping_pool(cluster, "ab")
+    agent.set_image("v2")
+    cluster.run(40)
+    create_pending_pod(cluster.client, "p", nodeSelector={"kubernetes.io/hostname": "node-a"})
+    cluster.client.patch(CoreNode, "node-b", None, MergePatch({"spec": {"unschedulable": True}}))
+    cluster.run(1200)
+    assert sorted(sources(cluster)) == [Call.ROLLOUT, Call.WAKE_ON_DEMAND]
+    cluster.client.patch(CoreNode, "node-b", None, MergePatch({"spec": {"unschedulable": False}}))
+    cluster.run(120)
+    assert [cluster.commands(name) for name in "ab"] == [[*CYCLE, "on"], CYCLE * 2]
+
+
+def reclaim(cluster):
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    return lambda: cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+
+
+def freeze(cluster):
+    until = format_time(cluster.time.now() + timedelta(minutes=3))
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: f'{{"until":"{until}","reason":"private"}}'})
+    return lambda: cluster.run(60)
+
+
+def cut_power(cluster):
+    cluster.apply_group(ups=UPS_SPEC | {"resumeAfter": "0s"})
+    cluster.ups.report(BATTERY)
+    return lambda: cluster.ups.report(MAINS)
+
+
+def kill_switch(cluster):
+    cluster.apply_schedule(mode="OnDemand", killSwitch=True)
+    return lambda: cluster.client.delete(type(cluster.scheduled_machine()), "hours", NAMESPACE)
+
+
+def keep_off(cluster):
+    cluster.annotate(cluster.slot(), KeepOff(until=cluster.time.now() + timedelta(minutes=3)).to_annotation())
+    return lambda: cluster.run(60)
+
+
+def turn_field_off(cluster):
+    cluster.apply_group(wakeForRollouts=False)
+    return lambda: cluster.apply_group(wakeForRollouts=None)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("block", "text"),
+    [
+        (reclaim, "reclaimed"),
+        (freeze, "frozen"),
+        (cut_power, "UPS"),
+        (kill_switch, "kill switch"),
+        (keep_off, "kept off"),
+        (turn_field_off, "wakeForRollouts"),
+    ],
+)
+def test_blocked_wake_is_reported_and_follows_later(cluster, block, text):
+    agent = sleeping_pool(cluster)
+    unblock = block(cluster)
+    cluster.run(10)
+    agent.set_image("v2")
+    cluster.run(120)
+    assert (boots(cluster), sources(cluster)) == (0, [])
+    for kind in ("DaemonSetSummary", "PodSummary"):
+        assert text in warnings(cluster, kind)[-1]
+        assert "private" not in warnings(cluster, kind)[-1]
+    unblock()
+    cluster.until("rolled out", agent.is_rolled_out, within=400, step=5)
+    assert boots(cluster) == 1
+
+
+@pytest.mark.exhaustive
+def test_pool_without_the_feature_reports_the_wait_and_a_lost_record_is_rebuilt(cluster):
+    agent = sleeping_pool(cluster, pool={})
+    DaemonSet(cluster, "second")
+    agent.set_image("v2")
+    cluster.run(60)
+    assert (boots(cluster), len(warnings(cluster))) == (0, 2)
+    cluster.annotate(cluster.slot(), {RolloutRecord.annotation: "invalid"})
+    cluster.apply_group(**ON_DEMAND)
+    cluster.run(5)
+    assert len(RolloutRecord.read(cluster.slot()).active) == 2
+
+
+@pytest.mark.exhaustive
+def test_only_allowed_namespaces_wake_machines_and_only_six_times_a_day(cluster):
+    cluster.assembly = replace(cluster.assembly, wake_trigger=Trigger((NAMESPACE,)))
+    cluster.restart()
+    agent = sleeping_pool(cluster, "ab")
+    cluster.create_namespace("other")
+    DaemonSet(cluster, namespace="other")
+    cluster.run(60)
+    assert boots(cluster, "a") == 0
+    assert "wakeOnDemand.namespaces" in warnings(cluster)[-1]
+    for version in range(2, 9):
+        agent.set_image(f"v{version}")
+        cluster.run(1200)
+        cluster.restart()
+    assert (boots(cluster, "a"), boots(cluster, "b")) == (6, 6)
+    assert any("6 wakes within a day" in message for message in warnings(cluster))
+    DaemonSet(cluster, namespace="kube-system")
+    cluster.run(300)
+    assert (boots(cluster, "a"), cluster.power("a")) == (7, "off")
+
+
+@pytest.mark.exhaustive
+def test_series_of_unfinished_rollouts_does_not_keep_the_machine_on(cluster):
+    agent = sleeping_pool(cluster)
+    for version in range(2, 14):
+        agent.set_image(f"v{version}", NEVER_READY)
+        cluster.run(600)
+    assert cluster.power() == "off"
+
+
+@pytest.mark.slow
+def test_pod_that_is_bound_to_the_node_wakes_the_machine_once_a_day(cluster):
+    sleeping_pool(cluster, pool={"wakeOnDemand": {"idleTimeout": "20s"}})
+    create_replica_set(cluster)
+    cluster.run(120)
+    (pod,) = (pod for pod in cluster.pods() if pod.name.startswith("app"))
+    assert (pod.status.phase, sources(cluster)) == ("Running", [Call.WAKE_ON_DEMAND])
+    path = resources.path(REPLICA_SETS, NAMESPACE, "app")
+    for replicas in (0, 1):
+        run_sync(cluster.plane.server.local().patch(path, {"spec": {"replicas": replicas}}))
+        cluster.run(180)
+    assert cluster.commands() == CYCLE * 2
+    assert "same controller" in warnings(cluster, "PodSummary")[-1]
+
+
+@pytest.mark.exhaustive
+def test_ignored_pod_that_is_bound_to_the_node_wakes_nothing(cluster):
+    sleeping_pool(cluster, pool={"wakeOnDemand": {"ignorePods": [{"namespace": NAMESPACE}]}})
+    create_replica_set(cluster)
+    cluster.run(60)
+    assert cluster.commands() == CYCLE
+
+
+@pytest.mark.exhaustive
+def test_malformed_daemon_set_does_not_delay_another_rollout(cluster):
+    agent = sleeping_pool(cluster)
+    huge = [{"key": f"example.org/key-{number}", "operator": "Exists"} for number in range(5000)]
+    DaemonSet(cluster, "huge", tolerations=huge, affinity=OFF_THE_HOST, nodeSelector={"no": "node"})
+    cluster.run(10)
+    assert boots(cluster) == 0
+    agent.patch({"metadata": {"annotations": {"example.org/notes": "x" * 200_000}}})
+    agent.set_image("v2")
+    cluster.until("rolled out", agent.is_rolled_out, within=60)
+    wait_until_off(cluster)
+    assert cluster.commands() == CYCLE * 2
+
+
+@pytest.mark.exhaustive
+def test_dry_run_predicts_the_wake(cluster):
+    agent = sleeping_pool(cluster)
+    cluster.kill_operator()
+    agent.set_image("v2")
+    cluster.run(2)
+    cluster.assembly = replace(cluster.assembly, dry_run=True)
+    assert "for a rollout, then" in predict(cluster)[0].text
+    cluster.start()
+    cluster.run(30)
+    assert (boots(cluster), "DryRun" in cluster.reasons("agent")) == (0, True)
