@@ -109,9 +109,10 @@ def demands_power_off(claim: NodeClaim) -> bool:
     return claim.deleting and end_reason(claim) in POWER_OFF_REASONS
 
 
-def is_released_as_unneeded(claim: NodeClaim, group: Group | None) -> bool:
+def is_released_as_unneeded(claim: NodeClaim, group: Group | None, *, on_demand_outside_windows: bool) -> bool:
     """Return whether the claim was released because wake on demand found no pod that needs the machine."""
-    has_expired = end_reason(claim) is Reason.EXPIRED and group is not None and group.spec.wake_on_demand is not None
+    timed_ends = {Reason.EXPIRED, Reason.SCHEDULE_ENDED} if on_demand_outside_windows else {Reason.EXPIRED}
+    has_expired = end_reason(claim) in timed_ends and group is not None and group.spec.wake_on_demand is not None
     return claim.deleting and (has_expired or end_reason(claim) is Reason.IDLE)
 
 

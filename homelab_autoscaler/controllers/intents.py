@@ -9,16 +9,18 @@ from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.claim.sources import SCHEDULE, source_of
 from homelab_autoscaler.demand.idle import demand_intent_from_status
 from homelab_autoscaler.demand.rollout.intent import rollout_intent
-from homelab_autoscaler.lifecycle.intent import IntentRow
-from homelab_autoscaler.maintenance.plan import maintenance_intent
+from homelab_autoscaler.lifecycle.intent import Intent, IntentRow
+from homelab_autoscaler.lifecycle.snapshot_readers import is_on_demand_outside_windows
+from homelab_autoscaler.maintenance.plan import autoscaler_request, maintenance_intent
 from homelab_autoscaler.schedule.backend.slot import orphaned_claim_intent, schedule_intent
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from homelab_autoscaler.lifecycle.intent import Intent, IntentInput
+    from homelab_autoscaler.lifecycle.intent import IntentInput
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
@@ -34,6 +36,15 @@ def intent_table(
         IntentRow(partial(schedule_intent, schedule_states), has_controller=True),
         IntentRow(orphaned_claim_intent),
         IntentRow(demand_intent, has_controller=True),
+        IntentRow(partial(_autoscaler_after_window, is_autoscaler_connected), has_controller=True),
         IntentRow(partial(rollout_intent, predicted_rollouts)),
         IntentRow(partial(maintenance_intent, is_autoscaler_connected), has_controller=True),
     )
+
+
+def _autoscaler_after_window(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
+    """Leave a busy machine to Cluster Autoscaler after its window, if the schedule allows claims then."""
+    claim = inputs.snapshot.owning_claim
+    has_ended = claim is not None and claim.active and claim.deleting and source_of(claim) is SCHEDULE
+    may_hand_over = has_ended and is_on_demand_outside_windows(inputs.snapshot.schedules) and is_autoscaler_connected()
+    return Intent(successor=autoscaler_request(inputs) if may_hand_over else None)

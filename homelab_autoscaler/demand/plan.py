@@ -436,9 +436,7 @@ class WakePlanner:
         now = self._now
         if closed := self._schedules.find_closed(self._view.schedules_of(slot), now):
             self._recheck(closed.until)
-            return _unavailable(
-                "is blocked by its kill switch" if closed.kill_switch else "is outside the windows of its schedule"
-            )
+            return _unavailable("is blocked by its kill switch" if closed.kill_switch else closed.rejection)
         last = slot.status.last_claim
         if last is not None and last.phase is ClaimPhase.FAILED and last.finished_at is not None and not is_running:
             retry_at = last.finished_at + creation_backoff(last.attempt)

@@ -79,6 +79,12 @@ def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachin
     return min(candidates, key=_creation_order, default=None)
 
 
+def is_on_demand_outside_windows(schedules: Iterable[ScheduledMachine]) -> bool:
+    """Return whether a slot with these schedules may be claimed outside their windows."""
+    schedule = effective_schedule(schedules)
+    return schedule is not None and schedule.spec.allows_claims_outside_windows
+
+
 def _creation_order(schedule: ScheduledMachine) -> tuple[datetime, str]:
     return (schedule.metadata.creation_timestamp or datetime.min.replace(tzinfo=UTC), schedule.uid)
 

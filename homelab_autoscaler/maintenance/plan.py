@@ -68,7 +68,7 @@ def maintenance_intent(is_autoscaler_connected: Callable[[], bool], inputs: Inte
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
     if claim is None or not claim.active or not source_of(claim).is_background:
         return wake_intent(inputs)
-    successor = _autoscaler_request(inputs) if is_autoscaler_connected() else None
+    successor = autoscaler_request(inputs) if is_autoscaler_connected() else None
     if not is_wake(claim):
         return Intent(successor=successor)  # Pods can also arrive during a rollout.
     spec = claim.spec.model_copy(update={"expires_at": claim.spec.expires_at or expiry_to_set(snapshot)})
@@ -88,8 +88,8 @@ def wake_intent(inputs: IntentInput) -> Intent:
     return Intent(request=ClaimRequest(MAINTENANCE, group.spec.max_node_provision_time) if is_first else None)
 
 
-def _autoscaler_request(inputs: IntentInput) -> ClaimRequest | None:
-    """Leave a machine that runs pods after its wake to Cluster Autoscaler, which knows whether they fit elsewhere."""
+def autoscaler_request(inputs: IntentInput) -> ClaimRequest | None:
+    """Leave a machine that still runs pods to Cluster Autoscaler, which knows whether they fit elsewhere."""
     snapshot, group, operator = inputs.snapshot, inputs.snapshot.group, inputs.operator
     if group is None or group.spec.wake_on_demand or snapshot.node is None or snapshot.gate_blocker(snapshot.node):
         return None

@@ -15,7 +15,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES, source_of
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule, is_on_demand_outside_windows
 from homelab_autoscaler.schedule.grace import skip_until
 from homelab_autoscaler.util.time_zones import format_in_zone
 
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
+ON_DEMAND_UNTIL_THEN: Final = "meanwhile, the machine is on demand"
 _USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
 """Reasons for a claim's end that mean a user deliberately released the machine."""
 _AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
@@ -42,18 +43,28 @@ class ClosedSchedule:
         message: A human-readable explanation, worded to follow `<slot name>: `.
         until: When the next window opens. None if there is none, or if a user must change the spec first.
         kill_switch: The kill switch is on, so even a claim that is annotated to run outside the window is rejected.
+        disabled: The schedule is disabled, so no mode allows claims.
         skip_message: Says until when a user has skipped the schedule. Empty if it is not skipped.
     """
 
     message: str
     until: datetime | None
     kill_switch: bool = False
+    disabled: bool = False
     skip_message: str = ""
 
     @property
     def explanation(self) -> str:
         """The most specific reason, for the CLI and the web UI."""
         return self.skip_message or self.message
+
+    @property
+    def rejection(self) -> str:
+        """The reason for a pod's event, worded to follow the machine's name. It has no times or names."""
+        if self.disabled:
+            return "has a schedule that is disabled"
+        fix = f"to wake it at any time, set the schedule's spec.mode to {Mode.ON_DEMAND_OUTSIDE_WINDOWS}"
+        return f"is outside the windows of its schedule ({fix})"
 
 
 class SlotSchedules:
@@ -66,10 +77,10 @@ class SlotSchedules:
         """Return why and until when the schedule forbids claiming the slot, or None if claims are allowed now.
 
         A schedule is *closed* whenever it forbids claims: outside its window, but also when it is disabled or invalid,
-        or when its kill switch is on.
+        or when its kill switch is on. In mode OnDemandOutsideWindows, only disabling and the kill switch close it.
         """
         schedule = effective_schedule(schedules)
-        if schedule is None:
+        if schedule is None or schedule.spec.allows_claims_outside_windows:
             return None
         state = self._states.get(schedule, now)
         if state.is_open:
@@ -78,6 +89,7 @@ class SlotSchedules:
             _closed_message(schedule, state),
             until=_next_opening(state),
             kill_switch=state.kill_switch,
+            disabled=not state.enabled,
             skip_message=_skip_message(schedule, state),
         )
 
@@ -88,8 +100,9 @@ class SlotSchedules:
             return ""
         state = self._states.get(schedule, now)
         if not state.is_open or state.calendar is None:
-            return _skip_message(schedule, state) or _closed_message(schedule, state)
-        effect = "keeps the machine on" if schedule.spec.mode is Mode.ALWAYS else "allows claims"
+            on_demand = f"; {ON_DEMAND_UNTIL_THEN}" if schedule.spec.allows_claims_outside_windows else ""
+            return (_skip_message(schedule, state) or _closed_message(schedule, state)) + on_demand
+        effect = "allows claims" if schedule.spec.mode is Mode.ON_DEMAND else "keeps the machine on"
         summary = f'schedule "{schedule.name}" {effect}'
         if state.change is None:
             return (
@@ -100,9 +113,11 @@ class SlotSchedules:
         return f"{summary} until {format_in_zone(state.change.at, state.calendar.zone)}"
 
     def requires_machine(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
-        """Return whether the schedule has mode Always and its window is open, even if the slot is already claimed."""
+        """Return whether an open window keeps the machine on, even if the slot is already claimed."""
         schedule = effective_schedule(schedules)
-        return schedule is not None and schedule.spec.mode is Mode.ALWAYS and self._states.get(schedule, now).is_open
+        if schedule is None or schedule.spec.mode is Mode.ON_DEMAND:
+            return False
+        return self._states.get(schedule, now).is_open
 
     def is_claim_due(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
         """Return whether the schedule should claim the machine now.
@@ -140,7 +155,7 @@ class SlotSchedules:
         is_closed = not state.enabled or (
             state.calendar is not None and not state.in_window and not is_waiting_for_answer
         )
-        is_exempt = claim is not None and ignores_schedule(claim)
+        is_exempt = outlasts_window(claim, schedule)
         return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
 
     def next_change_at(self, schedules: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
@@ -183,6 +198,19 @@ def is_started(claim: NodeClaim) -> bool:
 def ignores_schedule(claim: NodeClaim) -> bool:
     """Return whether the claim is annotated to keep its machine on outside the schedule's windows."""
     return claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
+
+
+def outlasts_window(claim: NodeClaim | None, schedule: ScheduledMachine) -> bool:
+    """Return whether this claim, or a new one of another source for None, may exist outside the schedule's windows."""
+    if claim is not None and ignores_schedule(claim):
+        return True
+    return schedule.spec.allows_claims_outside_windows and (claim is None or source_of(claim) is not SCHEDULE)
+
+
+def has_grace_period(snapshot: SlotSnapshot) -> bool:
+    """Return whether pods get time to finish after a window. They need none if wake on demand can take over."""
+    can_wake = snapshot.group is not None and snapshot.group.spec.wake_on_demand and not snapshot.slot.spec.paused
+    return not (can_wake and is_on_demand_outside_windows(snapshot.schedules))
 
 
 def released_at(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:

@@ -121,7 +121,7 @@ def build_schedule_snapshot(
             skipped=skip_deadline is not None,
             reclaimed=observed.reclaimed,
             returning=observed.returning,
-            exists=observed.exists,
+            exists=observed.exists and (schedule.in_window or not observed.outlasts_window),
             terminating=observed.terminating,
         )
     )

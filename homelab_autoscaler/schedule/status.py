@@ -16,6 +16,7 @@ from homelab_api.conditions import merge_conditions, new_condition, sanitize_mes
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason, ScheduledMachineStatus
 from homelab_autoscaler.reclaim.auto_return import field_disabled_by_reclaim, needs_explicit_return, reenable_command
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
+from homelab_autoscaler.schedule.slot_schedule import ON_DEMAND_UNTIL_THEN
 from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.util.time_zones import format_in_zone
 
@@ -190,10 +191,11 @@ def _scheduled_outside_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Con
     text = _provider_text(snapshot, template) or "no upcoming window"
     if schedule.opens_at is not None:
         text = f"opens {format_in_zone(schedule.opens_at, zone)}"
+    on_demand = f"; {ON_DEMAND_UNTIL_THEN}" if snapshot.machine.spec.allows_claims_outside_windows else ""
     if schedule.exception is None:
-        return _scheduled(False, MachineReason.OUTSIDE_WINDOW, text)
+        return _scheduled(False, MachineReason.OUTSIDE_WINDOW, text + on_demand)
     detail = f" ({sanitize_message(schedule.exception.reason)})" if schedule.exception.reason else ""
-    return _scheduled(False, MachineReason.EXCEPTION_DAY, f"{text}, after an exception{detail}")
+    return _scheduled(False, MachineReason.EXCEPTION_DAY, f"{text}, after an exception{detail}{on_demand}")
 
 
 def _scheduled_in_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Condition:

@@ -48,7 +48,8 @@ class ScheduleInput:
         skipped: The machine's claim was deliberately ended during the current window.
         reclaimed: The owner has reclaimed the machine.
         returning: The owner has just returned the machine.
-        exists: The slot has an active claim, or a Cluster API object of the machine exists.
+        exists: The slot has an active claim, or a Cluster API object of the machine exists. Outside a window, a claim
+            that the mode OnDemandOutsideWindows allows does not count.
         terminating: That claim or machine is being removed.
     """
 
@@ -139,7 +140,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         {"open": False, "exists": False},
         ScheduleAction.IDLE,
         (MachinePhase.INACTIVE, MachinePhase.DISABLED),
-        "No window is open, and the machine is not in the cluster.",
+        "No window is open, and the machine is not in the cluster or is on demand.",
         "none",
     ),
     ScheduleRule(

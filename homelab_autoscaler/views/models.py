@@ -182,7 +182,8 @@ class ScheduleReport(JsonView):
     """Null for a Cluster API machine."""
     phase: str | None
     message: str
-    open: bool  # Whether the schedule allows the machine to be in the cluster now.
+    open: bool  # Whether a window is open, the schedule is enabled and its kill switch is off.
+    on_demand_outside_windows: bool
     changes_at: datetime | None
     """When the window closes if it is open, or opens if it is closed."""
     schedule_provider: str | None

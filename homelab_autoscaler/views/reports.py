@@ -131,6 +131,7 @@ def schedule_report(schedule: ScheduledMachine, schedule_cache: ScheduleStateCac
         phase=schedule.status.phase,
         message=schedule.status.message,
         open=state.is_open,
+        on_demand_outside_windows=schedule.spec.allows_claims_outside_windows,
         changes_at=SlotSchedules(schedule_cache).next_change_at([schedule], now),
         schedule_provider=(schedule.spec.schedule.provider_label or None) if state.in_effect else None,
     )

@@ -191,12 +191,16 @@ spec:
                 required:
                 - name
               mode:
-                description: Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
+                description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
                   others to claim it.
+
+
+                  `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.'
                 type: string
                 enum:
                 - Always
                 - OnDemand
+                - OnDemandOutsideWindows
                 default: Always
               clusterName:
                 description: The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.
@@ -450,6 +454,10 @@ spec:
                 || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
               message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and
                 kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
+              reason: FieldValueForbidden
+            - rule: has(self.slotRef) || !has(self.mode) || self.mode != 'OnDemandOutsideWindows'
+              message: 'mode "OnDemandOutsideWindows" needs slotRef, because a Cluster API machine cannot be woken
+                on demand: remove mode'
               reason: FieldValueForbidden
             - rule: has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)
               message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
@@ -1028,12 +1036,16 @@ spec:
                 required:
                 - name
               mode:
-                description: Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
+                description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows
                   others to claim it.
+
+
+                  `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.'
                 type: string
                 enum:
                 - Always
                 - OnDemand
+                - OnDemandOutsideWindows
                 default: Always
               clusterName:
                 description: The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.
@@ -1287,6 +1299,10 @@ spec:
                 || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
               message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and
                 kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
+              reason: FieldValueForbidden
+            - rule: has(self.slotRef) || !has(self.mode) || self.mode != 'OnDemandOutsideWindows'
+              message: 'mode "OnDemandOutsideWindows" needs slotRef, because a Cluster API machine cannot be woken
+                on demand: remove mode'
               reason: FieldValueForbidden
             - rule: has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)
               message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'

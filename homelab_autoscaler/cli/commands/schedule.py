@@ -134,6 +134,7 @@ def _schedule_json(machine: ScheduledMachine, calendar: Calendar, shown_time: da
         "timeZone": str(calendar.zone),
         "enabled": machine.spec.is_enabled,
         "killSwitch": machine.spec.kill_switch,
+        "mode": str(machine.spec.mode),
         "open": is_window_open(calendar, shown_time, manual_override),
         "nextChange": format_time(change.at) if change else None,
     }
@@ -167,6 +168,8 @@ def _print_schedule(
         console.print("The machine stays out of the cluster, because spec.killSwitch is true.")
     elif not machine.spec.is_enabled:
         console.print(f"The machine stays out of the cluster, because {machine.spec.disabled_reason}.")
+    elif machine.spec.allows_claims_outside_windows:
+        console.print("Outside the windows, the machine is on demand.")
 
 
 def _find_scheduled_machine(cluster: Cluster, name: str) -> ScheduledMachine:

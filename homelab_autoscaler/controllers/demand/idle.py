@@ -23,6 +23,7 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
+from homelab_autoscaler.lifecycle.snapshot_readers import is_on_demand_outside_windows
 from homelab_autoscaler.runtime import (
     ApiError,
     ControllerBuilder,
@@ -109,13 +110,15 @@ class IdleReconciler:
         """Update the claims that are about to expire or have been released. Yield the delays of requeues."""
         deps = self._deps
         for slot in usage.view.all(Node):
-            group = usage.view.group_of(slot)
+            group, on_demand = usage.view.group_of(slot), is_on_demand_outside_windows(usage.view.schedules_of(slot))
             for claim in usage.view.claims_of(slot):
                 try:
                     if _has_expiry(claim, group):  # `explain` shows which pods would keep the machine on.
                         blocking_pods = usage.find_blocking_pods(slot, usage.pods_to_evict(slot))
                         deps.claim_status.set_idle(claim, needed_by(blocking_pods) if blocking_pods else None)
-                    elif claim.phase is ClaimPhase.READY and is_released_as_unneeded(claim, group):
+                    elif claim.phase is ClaimPhase.READY and is_released_as_unneeded(
+                        claim, group, on_demand_outside_windows=on_demand
+                    ):
                         yield from self._follow_drain(usage, slot, claim)
                 except ApiError as error:
                     log.info("could not update ending claim", claim=claim.name, error=str(error))

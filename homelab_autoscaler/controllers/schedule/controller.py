@@ -261,18 +261,20 @@ def _dispatch_action(backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> Ba
             return backend.remove(scheduled_machine, observed, snapshot.removal, now)
         case ScheduleAction.REMOVE_FOR_DELETION:
             outcome = backend.remove(scheduled_machine, observed, snapshot.removal, now)
-            if not outcome.done:
-                return outcome
-            return backend.clean_up(scheduled_machine, observed, now)
+            return backend.clean_up(scheduled_machine, observed, now) if outcome.done else outcome
         case ScheduleAction.IDLE | ScheduleAction.STAY_RECLAIMED if observed.reclaimed:
             # A schedule skips the rest of a window after a user or the autoscaler has ended the machine's claim.
             is_window_skipped = snapshot.timestamps.skip_until is not None
             window_requests_machine = (
-                snapshot.schedule.is_open and scheduled_machine.spec.mode is Mode.ALWAYS and not is_window_skipped
+                snapshot.schedule.is_open
+                and scheduled_machine.spec.mode is not Mode.ON_DEMAND
+                and not is_window_skipped
             )
             return backend.record_reclaim_and_auto_return(
                 scheduled_machine, observed, now, window_requests_machine=window_requests_machine
             )
+        case ScheduleAction.IDLE if observed.outlasts_window:  # Cluster Autoscaler may remove the node again.
+            return backend.clean_up(scheduled_machine, observed, now)
         case _:  # The remaining actions only report a status.
             return BackendResult()
 

@@ -24,6 +24,7 @@ from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, patch_metadata
+from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.device_conflicts import (
     PowerDevices,
     SharedDevices,
@@ -124,7 +125,7 @@ def sync_grace_cordon(deps: ControllerDependencies, snapshot: SlotSnapshot) -> S
         return CONTINUE
     if snapshot.freeze is not None or snapshot.identity.wrong_machine_message:
         return CONTINUE
-    in_grace_period = bool(deps.operator.schedules.objection_to(snapshot, claim))
+    in_grace_period = has_grace_period(snapshot) and bool(deps.operator.schedules.objection_to(snapshot, claim))
     try:
         _, error = deps.node_writer.try_apply(node, grace_cordon_patch(node, in_grace_period=in_grace_period))
     except (ConflictError, NotFoundError):

@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason, UpsState
 from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason, is_released_as_unneeded
 from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
-from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule, is_on_demand_outside_windows
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -135,7 +135,8 @@ def shed_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
 
 
 def _is_unneeded(snapshot: SlotSnapshot) -> bool:
-    return snapshot.owning_claim is not None and is_released_as_unneeded(snapshot.owning_claim, snapshot.group)
+    claim, on_demand = snapshot.owning_claim, is_on_demand_outside_windows(snapshot.schedules)
+    return claim is not None and is_released_as_unneeded(claim, snapshot.group, on_demand_outside_windows=on_demand)
 
 
 def _pool_drain_spec(snapshot: SlotSnapshot) -> Drain:

@@ -1,7 +1,8 @@
 """The backend for ScheduledMachines with a `slotRef`. It creates and deletes ordinary NodeClaims.
 
-During a window, any active claim satisfies the schedule, and that claim is deleted when the window closes. The slot
-controller does all power operations. This backend also returns a reclaimed machine when an automatic return is due.
+During a window, any active claim satisfies the schedule, and that claim is deleted when the window closes. In mode
+OnDemandOutsideWindows, only the schedule's own claim is. The slot controller does all power operations. This backend
+also returns a reclaimed machine when an automatic return is due.
 
 If several ScheduledMachines refer to one slot, the slot *follows* the oldest one. A schedule only creates a claim if
 the slot is free and follows that schedule. See docs/design/schedules.md.
@@ -51,9 +52,11 @@ from homelab_autoscaler.schedule.backend.base import (
 )
 from homelab_autoscaler.schedule.slot_schedule import (
     SlotSchedules,
+    has_grace_period,
     has_lost_schedule,
     ignores_schedule,
     is_started,
+    outlasts_window,
     released_at,
     schedule_request,
     was_created_for,
@@ -140,7 +143,7 @@ class SlotBackend:
         return BackendResult(refs=_status_refs(snapshot, claim), conditions=(_claim_condition(snapshot, claim),))
 
     def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """In mode Always, stop the autoscaler from removing the node.
+        """Unless the mode is OnDemand, stop the autoscaler from removing the node.
 
         If a user has returned the machine after a reclaim, also reset the count of automatic returns.
         """
@@ -304,7 +307,10 @@ def _observe(
         exists=True,
         is_started=is_started(owning_claim),
         terminating=not requested,
-        may_run_pods=is_ready and not (is_closing and operator.is_node_empty(snapshot.node_name)),
+        outlasts_window=outlasts_window(owning_claim, scheduled_machine),
+        may_run_pods=is_ready
+        and has_grace_period(snapshot)
+        and not (is_closing and operator.is_node_empty(snapshot.node_name)),
         in_intended_state=requested and is_in_intended_state(snapshot),
         reclaimed=snapshot.is_reclaimed,
         returning=snapshot.is_returning,
@@ -378,7 +384,7 @@ def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause:
         case RemovalCause.DELETION:
             return claim.wants_machine and was_created_for(claim, scheduled_machine)
         case RemovalCause.WINDOW:
-            return claim.wants_machine and not ignores_schedule(claim)
+            return claim.wants_machine and not outlasts_window(claim, scheduled_machine)
 
 
 def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:

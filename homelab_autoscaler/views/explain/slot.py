@@ -40,6 +40,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     shed_drain_timeout,
 )
 from homelab_autoscaler.lifecycle.status.display_status import display_status
+from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
@@ -258,7 +259,8 @@ def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
     stays_on = "It stays on until its claim is released."
     if claim is not None and source_of(claim) is SCHEDULE:
-        stays_on = "It stays on until the window of its schedule closes."
+        afterwards = "" if has_grace_period(snapshot) else ", and then for as long as a pod needs it"
+        stays_on = f"It stays on until the window of its schedule closes{afterwards}."
     elif claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now):
         stays_on = "It stays on until its claim expires, and the claim is extended while the node is cordoned."
     elif claim is not None and claim.spec.expires_at:

@@ -134,6 +134,8 @@ def _claim_obstacle(machine: MachineTarget) -> str:
 
 def _offer_claim(machine: MachineTarget) -> Offer | NotOffered:
     claim, schedule = machine.claim, machine.schedule
+    if schedule and schedule.obj.spec.allows_claims_outside_windows:
+        schedule = None  # It neither forbids nor ends a user's claim.
     # "Until released" replaces the claim of a manual power-on, so that case needs the checks of a new claim.
     if claim and source_of(claim) is MANUAL and machine.objects.reclaim is None:
         effect = "The machine's claim gets a new end. After that, the machine is powered off."
@@ -245,8 +247,15 @@ def _offer_skip(schedule: ScheduleTarget) -> Offer | NotOffered:
     if schedule.state.change is None or schedule.obj.spec.schedule.is_reference:
         return NotOffered("has no window with a known end")
     if schedule.state.in_window:
-        return Offer("Skip this window", f"The open window closes now. {_DRAINED}", _scheduled_pods(schedule))
+        return _offer_closing(schedule, "Skip this window", "The open window closes now.")
+    if schedule.obj.spec.allows_claims_outside_windows:
+        return Offer("Skip the next window", "The machine stays on demand during the next window.")
     return Offer("Skip the next window", "The machine does not join the cluster in the next window.")
+
+
+def _offer_closing(schedule: ScheduleTarget, label: str, effect: str) -> Offer:
+    unless = " It stays on if a pod or a claim needs it." if schedule.obj.spec.allows_claims_outside_windows else ""
+    return Offer(label, f"{effect} {_DRAINED}{unless}", _scheduled_pods(schedule))
 
 
 def _offer_follow(schedule: ScheduleTarget) -> Offer | NotOffered:
@@ -255,7 +264,7 @@ def _offer_follow(schedule: ScheduleTarget) -> Offer | NotOffered:
         return NotOffered("is neither extended nor skipped")
     label = "Undo the extension" if state.override.open else "Undo the skip"
     if schedule.is_open_only_by_override:
-        return Offer(label, f"The window closes now. {_DRAINED}", _scheduled_pods(schedule))
+        return _offer_closing(schedule, label, "The window closes now.")
     return Offer(label, "The machine follows its schedule again.")
 
 

@@ -38,6 +38,8 @@ class Mode(StrEnum):
     """The schedule claims the machine while the window is open."""
     ON_DEMAND = "OnDemand"
     """The window only allows the autoscaler and users to claim the machine."""
+    ON_DEMAND_OUTSIDE_WINDOWS = "OnDemandOutsideWindows"
+    """Like `Always`, but pods, the autoscaler and users can also claim the machine outside the windows."""
 
 
 class EnabledField(StrEnum):

@@ -234,6 +234,12 @@ _SLOT_EXCLUDES_CLUSTER_API: Final = CelRule(
     "are only for Cluster API: remove them, or remove slotRef",
     reason="FieldValueForbidden",
 )
+_MODE_NEEDS_SLOT: Final = CelRule(
+    f"has(self.slotRef) || !has(self.mode) || self.mode != '{Mode.ON_DEMAND_OUTSIDE_WINDOWS}'",
+    f'mode "{Mode.ON_DEMAND_OUTSIDE_WINDOWS}" needs slotRef, because a Cluster API machine cannot be woken on demand: '
+    "remove mode",
+    reason="FieldValueForbidden",
+)
 _SLOT_IS_IMMUTABLE: Final = CelRule(
     "has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)",
     "slotRef is immutable: delete this ScheduledMachine and create a new one",
@@ -244,7 +250,12 @@ _SLOT_IS_IMMUTABLE: Final = CelRule(
 class ScheduledMachineSpec(Spec):
     """The machine, its schedule and how it is removed."""
 
-    rules: ClassVar[tuple[CelRule, ...]] = (_SLOT_OR_CLUSTER, _SLOT_EXCLUDES_CLUSTER_API, _SLOT_IS_IMMUTABLE)
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        _SLOT_OR_CLUSTER,
+        _SLOT_EXCLUDES_CLUSTER_API,
+        _MODE_NEEDS_SLOT,
+        _SLOT_IS_IMMUTABLE,
+    )
 
     enabled: bool = True
     """If false, the machine is removed gracefully and stays out of the cluster, regardless of the schedule.
@@ -256,7 +267,10 @@ class ScheduledMachineSpec(Spec):
     slot_ref: SlotRef | None = None
     """The slot that follows this schedule. Immutable. Omit it to create the machine with Cluster API instead."""
     mode: Annotated[Mode, OneOf(tuple(Mode))] = Mode.ALWAYS
-    """Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it."""
+    """Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.
+
+    `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.
+    """
     cluster_name: Annotated[str | None, Bounds(min_length=1, max_length=63)] = None
     """The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`."""
     kubeconfig_secret_ref: Annotated[KubeconfigSecretRef | None, Nullable()] = None
@@ -296,6 +310,12 @@ class ScheduledMachineSpec(Spec):
     def is_enabled(self) -> bool:
         """Whether both `spec.enabled` and `spec.schedule.enabled` are true."""
         return not self.disabled_fields
+
+    @property
+    def allows_claims_outside_windows(self) -> bool:
+        """Whether other sources may claim the machine at any time. Disabling and the kill switch prevent that."""
+        is_on_demand = self.slot_ref is not None and self.mode is Mode.ON_DEMAND_OUTSIDE_WINDOWS
+        return is_on_demand and self.is_enabled and not self.kill_switch
 
     @property
     def disabled_reason(self) -> str:

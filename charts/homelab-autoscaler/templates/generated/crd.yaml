@@ -7198,10 +7198,14 @@ spec:
                   type: object
                 mode:
                   default: Always
-                  description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.'
+                  description: |-
+                    Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.
+
+                    `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.
                   enum:
                     - Always
                     - OnDemand
+                    - OnDemandOutsideWindows
                   type: string
                 nodeDrainTimeout:
                   default: '5m'
@@ -7384,6 +7388,9 @@ spec:
                 - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
                   reason: FieldValueForbidden
                   rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
+                - message: 'mode "OnDemandOutsideWindows" needs slotRef, because a Cluster API machine cannot be woken on demand: remove mode'
+                  reason: FieldValueForbidden
+                  rule: 'has(self.slotRef) || !has(self.mode) || self.mode != ''OnDemandOutsideWindows'''
                 - message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
                   reason: FieldValueForbidden
                   rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'
@@ -8000,10 +8007,14 @@ spec:
                   type: object
                 mode:
                   default: Always
-                  description: 'Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.'
+                  description: |-
+                    Slots only. `Always` claims the machine while a window is open. `OnDemand` only allows others to claim it.
+
+                    `OnDemandOutsideWindows` claims it like `Always`, and allows others to claim it at any time.
                   enum:
                     - Always
                     - OnDemand
+                    - OnDemandOutsideWindows
                   type: string
                 nodeDrainTimeout:
                   default: '5m'
@@ -8186,6 +8197,9 @@ spec:
                 - message: 'clusterName, bootstrapSpec, infrastructureSpec, machineTemplate, version, nodeTaints and kubeconfigSecretRef are only for Cluster API: remove them, or remove slotRef'
                   reason: FieldValueForbidden
                   rule: '!has(self.slotRef) || !(has(self.clusterName) || has(self.bootstrapSpec) || has(self.infrastructureSpec) || has(self.machineTemplate) || has(self.version) || has(self.nodeTaints) || has(self.kubeconfigSecretRef))'
+                - message: 'mode "OnDemandOutsideWindows" needs slotRef, because a Cluster API machine cannot be woken on demand: remove mode'
+                  reason: FieldValueForbidden
+                  rule: 'has(self.slotRef) || !has(self.mode) || self.mode != ''OnDemandOutsideWindows'''
                 - message: 'slotRef is immutable: delete this ScheduledMachine and create a new one'
                   reason: FieldValueForbidden
                   rule: 'has(self.slotRef) == has(oldSelf.slotRef) && (!has(self.slotRef) || self.slotRef.name == oldSelf.slotRef.name)'

@@ -173,7 +173,9 @@ class GroundTruthMonitor(Monitor):
     def is_outside_window(self, slot: str, at: datetime, state: ReplayState) -> bool:
         """Return whether the slot has a schedule that allows no claims now."""
         window = self._windows.for_slot(slot, at, state)
-        return window is not None and window.open is False and not window.machine.deleting
+        if window is None or window.machine.spec.allows_claims_outside_windows:
+            return False
+        return window.open is False and not window.machine.deleting
 
     def why_claim_ended(self, claim: JsonObject, at: datetime, state: ReplayState) -> str:
         """Return why the claim should no longer power its machine on, or "" if it should."""
@@ -206,7 +208,7 @@ class GroundTruthMonitor(Monitor):
         if window is None:
             return "a manual claim without an end" if facts.open_ended_claim_lost else ""
         is_skipped = facts.skipped_until is not None and at < facts.skipped_until
-        keeps_on = window.open and window.body["spec"].get("mode", "Always") == "Always" and not is_skipped
+        keeps_on = window.open and window.body["spec"].get("mode") != "OnDemand" and not is_skipped
         return f"schedule {window.machine.name}" if keeps_on else ""
 
 

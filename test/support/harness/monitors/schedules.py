@@ -132,7 +132,7 @@ class OffOutsideWindow(Monitor):
             window = self._windows.for_slot(machine, now, state)
             if window is None:
                 continue
-            if _is_exempt(machine, state):
+            if _is_exempt(machine, window, state):
                 self._on_since[machine] = now
             overrun_start = max(window.since, since)
             if (
@@ -144,11 +144,12 @@ class OffOutsideWindow(Monitor):
                 yield f"machine {machine} is still on, {(now - overrun_start).total_seconds():.0f} s after its window"
 
 
-def _is_exempt(machine: str, state: ReplayState) -> bool:
+def _is_exempt(machine: str, window: WindowState, state: ReplayState) -> bool:
     reclaimed = any(body["spec"]["slotRef"]["name"] == machine for body in state.all("reclaim"))
     return reclaimed or any(
-        requests_machine(claim) and annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) == "true"
-        for claim in state.claims(machine)
+        annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) == "true"
+        or (window.machine.spec.allows_claims_outside_windows and not _schedule_uid(claim))
+        for claim in filter(requests_machine, state.claims(machine))
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import Scenario, boot
+from harness.schedule import ALWAYS_OPEN, LONG_OVERRIDE, ScheduleClient
 from homelab_api.core import Pod
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import Call, ClaimCondition, Group
@@ -60,6 +61,19 @@ def idle_timer_cleared(pool: VirtualPool, machine: str) -> None:
     pool.settle()
 
 
+def pod_outlasts_window(pool: VirtualPool, machine: str) -> None:
+    """A window closes in mode OnDemandOutsideWindows. The machine stays on for its pod, and is released after it."""
+    schedule = ScheduleClient(pool)
+    _enable_wake_on_demand(pool, machine)
+    schedule.define(machine, ALWAYS_OPEN, mode="OnDemandOutsideWindows")
+    pool.until("ready", lambda: any(claim.phase == "ready" for claim in pool.claims()))
+    _create_pod(pool, machine)
+    schedule.set_override(schedule.override_text(LONG_OVERRIDE, is_open=False))
+    pool.until("the successor is ready", lambda: any(claim.status.stray_pod for claim in pool.claims()))
+    pool.client.delete(Pod, "work", pool.slot(machine).namespace)  # Fails if the pod was evicted.
+    pool.until("the claim is released", lambda: not any(claim.wants_machine for claim in pool.claims()))
+
+
 def _enable_wake_on_demand(pool: VirtualPool, machine: str) -> None:
     slot = pool.slot(machine)
     spec = {"wakeOnDemand": {"idleTimeout": "1m"}}
@@ -78,6 +92,7 @@ def _create_pod(pool: VirtualPool, machine: str, **metadata: object) -> None:
 IDLE_SCENARIOS: Final = (
     Scenario(idle_release, before=boot, virtual_only=True),
     Scenario(pod_arrives_after_idle_release, before=boot, virtual_only=True),
+    Scenario(pod_outlasts_window, virtual_only=True),
     Scenario(idle_release_given_up, before=boot, wait_for_end=lambda *_: None, virtual_only=True),
     Scenario(idle_timer_cleared, before=boot, wait_for_end=lambda *_: None, virtual_only=True),
 )

@@ -184,7 +184,7 @@ class Homelab:
         steps = (rng.choice((-1, 1, 2)), rng.choice((2, 4, 8)), rng.choice((1, 2, 5)), rng.choice((3, 8, 300)))
         times = [f"{cluster.time.now() + timedelta(minutes=offset):%H:%M}" for offset in itertools.accumulate(steps)]
         spec = {
-            "mode": "OnDemand" if rng.random() < 0.15 else "Always",
+            "mode": rng.choices(("OnDemand", "Always", "OnDemandOutsideWindows"), (15, 60, 25))[0],
             "gracefulShutdownTimeout": rng.choice(("0s", "0s", "1m", "3m")),
             "nodeDrainTimeout": "1m",
             **(_COMMANDS if machine.owner == "schedule" else {}),

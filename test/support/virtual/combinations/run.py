@@ -289,4 +289,6 @@ def _is_in_window(schedule: ScheduledMachine | None, now: datetime) -> bool:
     if schedule is None or not schedule.spec.is_enabled or schedule.spec.kill_switch:
         return False
     windows = schedule.to_json()["spec"]["schedule"]["windows"]
-    return schedule.spec.mode == "Always" and any(window["from"] <= f"{now:%H:%M}" < window["to"] for window in windows)
+    return schedule.spec.mode != "OnDemand" and any(
+        window["from"] <= f"{now:%H:%M}" < window["to"] for window in windows
+    )
