@@ -34,6 +34,7 @@ from homelab_autoscaler.demand.backoff import (
     templates_of,
 )
 from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
@@ -50,7 +51,7 @@ from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Collection, Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
@@ -161,13 +162,24 @@ def describe_deferred(machine: str) -> str:
 class WakePlanner:
     """Plans for one view of the cluster at one time. It makes no API requests.
 
+    Args:
+        earlier_waits: The `room_waits` of the last plan.
+
     Attributes:
         recheck_at: After `plan`, when the passing of time alone may change the result, or None.
     """
 
-    def __init__(self, view: ClusterView, trigger: Trigger, settings: Settings, now: datetime) -> None:
+    def __init__(
+        self,
+        view: ClusterView,
+        trigger: Trigger,
+        settings: Settings,
+        now: datetime,
+        earlier_waits: Mapping[str, RoomWait] | None = None,
+    ) -> None:
         self.recheck_at: datetime | None = None
         self._view = view
+        self._earlier_waits = earlier_waits or {}
         self._trigger = trigger
         self._settings = settings
         self._now = now
@@ -180,6 +192,17 @@ class WakePlanner:
     def records(self) -> dict[str, WakeBackoff]:
         """The up-to-date backoff record of each slot, by `key_of`."""
         return {key_of(slot): current_record(slot, self._view, self._settings, self._now) for slot in self._slots}
+
+    @cached_property
+    def room_waits(self) -> dict[str, RoomWait]:
+        """The pods that wake no machine yet because terminating pods are about to leave room for them, by UID."""
+        if not self._unschedulable:
+            return {}
+        freed = FreedRoom(self._view, self._now)
+        waits = freed.assign(self._unschedulable, self._earlier_waits)
+        for at in (*freed.deadlines.values(), *(wait.until for wait in waits.values())) if waits else ():
+            self._recheck(at)
+        return waits
 
     def plan(self) -> WakePlan:
         """Return what to do for all pending pods and all pools."""
@@ -210,14 +233,15 @@ class WakePlanner:
             return PodVerdict(f"it wakes no machine, because {reason}")
         if not self._pools:
             return PodVerdict("it wakes no machine, because no pool has spec.wakeOnDemand")
+        if wait := self.room_waits.get(pod.uid):
+            return PodVerdict(wait.describe())
         choice = self._choose(explain=pod.key)
         chosen, machines = choice.placed.get(pod.key), choice.rejected
         if chosen is not None:
             slot, action = self._slots_by_name[chosen], "it wakes" if chosen in choice.wake else "it waits for"
-            shutdown = self._candidate(slot).shutdown
-            if shutdown and not shutdown.is_over(self._now):
-                return PodVerdict(describe_deferred(chosen), slot, machines)
-            return PodVerdict(f"{action} machine {chosen}", slot, machines)
+            is_deferred = (shutdown := self._candidate(slot).shutdown) and not shutdown.is_over(self._now)
+            message = describe_deferred(chosen) if is_deferred else f"{action} machine {chosen}"
+            return PodVerdict(message, slot, machines)
         if not self._is_in_scope(pod):
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
         return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
@@ -279,9 +303,19 @@ class WakePlanner:
         return {self._name(slot): slot for slot in self._slots}
 
     @cached_property
-    def _pending(self) -> list[PendingPod]:
+    def _unschedulable(self) -> list[PendingPod]:
         pods = self._view.pods_on("") if self._pools else ()
         return [self._pending_pod(pod) for pod in pods if not self._why_ignored(pod)]
+
+    @cached_property
+    def _pending(self) -> list[PendingPod]:
+        return [entry for entry in self._unschedulable if entry.pod.uid not in self.room_waits]
+
+    @cached_property
+    def _expected_pods(self) -> list[PodSummary]:
+        """The pods of `room_waits`, as if they were on their nodes."""
+        pods = (entry.pod for entry in self._unschedulable)
+        return [wait.nominate(pod) for pod in pods if (wait := self.room_waits.get(pod.uid))]
 
     @cached_property
     def _backed_off(self) -> dict[str, WakeBackoff]:
@@ -308,7 +342,7 @@ class WakePlanner:
         off = {node.name for node in nodes if observed_power(node) is not PowerState.ON}
         off &= {slot.spec.kubernetes_node_name for slot in self._slots}
         pods = [pod for pod in self._view.all(PodSummary) if not (pod.state.node_name in off and pod.deleting)]
-        topology = Topology(nodes, pods)
+        topology = Topology(nodes, [*pods, *self._expected_pods])
         return choose_machines(
             self._pending, self._machines, self._limits, self._other_rooms, topology=topology, explain=explain
         )
@@ -338,7 +372,8 @@ class WakePlanner:
 
     def _machine(self, entry: _Candidate) -> MachineOption:
         view, slot, settings = self._view, entry.slot, entry.group.spec.wake_on_demand
-        node, pods = view.node_of(slot), view.pods_on(slot.spec.kubernetes_node_name)
+        node, name = view.node_of(slot), slot.spec.kubernetes_node_name
+        pods = [*view.pods_on(name), *(pod for pod in self._expected_pods if pod.occupied_node == name)]
         machine = MachineOption(
             self._name(slot),
             self._name(entry.group),

@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.controllers.demand.intent import DemandIntent
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.freed_room import RoomWait
 
 log = structlog.get_logger(__name__)
 
@@ -85,13 +86,14 @@ class WakeReconciler:
         self._has_view = False
         self._batch_ends_at: float | None = None
         self._recorded: set[tuple[str, str, str]] = set()
+        self._room_waits: Mapping[str, RoomWait] = {}
         self._templates: set[str] | None = None
         """The templates whose pods affect the plan. None during a reconcile, when any pod may."""
 
     def is_relevant(self, obj: KubeObject | None) -> bool:
         """Return whether a change of a workload object may change the plan. The watches' threads call this."""
         templates = self._templates
-        if not isinstance(obj, PodSummary) or templates is None:
+        if not isinstance(obj, PodSummary) or templates is None or (obj.deleting and self._room_waits):
             return True
         return obj.state.unschedulable_since is not None or template_key(obj) in templates
 
@@ -115,8 +117,8 @@ class WakeReconciler:
         if not self._has_view:
             self._has_view = True
             self._workloads.notify(None)
-        planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now())
-        plan = planner.plan()
+        planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
+        plan, self._room_waits = planner.plan(), planner.room_waits
         if deps.options.dry_run:
             self._predict(plan)
         else:

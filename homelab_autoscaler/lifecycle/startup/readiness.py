@@ -96,8 +96,8 @@ def check(
     start = _exclude_pauses(snapshot, start)
     node = snapshot.node
     extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
-    if node is None or _has_no_heartbeat_since_power_request(node, claim):
-        return _wait_for_registration(deps.settings, snapshot, claim, start, extra_seconds)
+    if node is None or _is_from_before_power_request(snapshot, node, claim):
+        return _wait_for_registration(deps, snapshot, claim, start, extra_seconds)
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
     deadline = max(registered_at, _reused_node_due_at(deps.settings, snapshot, claim, start, extra_seconds)) + timeout
@@ -187,12 +187,12 @@ def _reused_node_due_at(
     return start.power_requested_at + _registration_timeout(settings, snapshot, extra_seconds)
 
 
-def _has_no_heartbeat_since_power_request(node: CoreNode, claim: NodeClaim) -> bool:
+def _is_from_before_power_request(snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim) -> bool:
     """Return whether a kept Node has had no heartbeat since before this boot, which counts as not registered."""
     ready, requested_at = node.condition("Ready"), claim.status.power_requested_at
     if ready is None or ready.status != "Unknown" or ready.last_transition_time is None or requested_at is None:
         return False
-    return ready.last_transition_time <= requested_at
+    return ready.last_transition_time <= requested_at or snapshot.shutdown_record.is_status_at_power_off(node)
 
 
 def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
@@ -200,7 +200,7 @@ def _registration_timeout(settings: Settings, snapshot: SlotSnapshot, extra_seco
 
 
 def _wait_for_registration(
-    settings: Settings, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
 ) -> OperationEnd | datetime:
     """Wait for the Node to register, or time out.
 
@@ -208,11 +208,13 @@ def _wait_for_registration(
     script that only sends a packet then gives the machine as much time as one that waits for the boot.
     """
     if start.power_requested_at is None:  # Only the claim's deadline ends this wait.
-        return snapshot.now + timedelta(seconds=settings.monitor_poll)
-    timeout = _registration_timeout(settings, snapshot, extra_seconds)
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    timeout = _registration_timeout(deps.settings, snapshot, extra_seconds)
     deadline = start.power_requested_at + timeout
     if snapshot.now < deadline:
-        return deadline
+        # A machine that resumes before its Node has changed only renews its Lease, which is not watched.
+        is_polling = snapshot.shutdown_record.is_status_at_power_off(snapshot.node)
+        return snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds) if is_polling else deadline
     message = (
         f"node {snapshot.node_name} did not register within {format_duration(timeout)}. Check that the machine boots "
         "and that its kubelet joins the cluster under that name"

@@ -12,6 +12,8 @@ from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.power.result import PowerResult
+from kube_sandbox.kubelet.runtime import STOP_SECONDS
 
 DEFERRED = ("WakingMachine", "machine a is shutting down, and will boot for this pod once it is off")
 
@@ -92,6 +94,47 @@ def test_machine_boots_at_once_after_a_confirmed_power_off_and_old_status_does_n
     assert (status.last_claim.reason, {reason for reason, _ in pod_events(cluster)}) == (Reason.IDLE, {"WakingMachine"})
 
 
+@pytest.mark.slow
+def test_machine_that_resumes_with_its_old_status_passes_the_gate_by_renewing_its_lease(cluster):
+    add_pool(cluster, has_device=True, node_objects="Keep", suspends=True, boot_seconds=8)
+    serve_until_shutdown(cluster)
+    create_pending_pod(cluster.client, "p")
+    cluster.until("scheduled", lambda: pod(cluster).spec.node_name, within=50)
+    assert (cluster.simulated_machine("a").power, cluster.commands("a")) == ("up", ["on", "off", "on"])
+
+
+@pytest.mark.slow
+def test_node_is_not_deleted_if_the_wrong_device_confirms_the_power_off(cluster):
+    add_pool(cluster, has_device=True)
+    cluster.set_power_script("off", "a", commands_sent=0, result=PowerResult(power_state="off"))
+    cluster.delete_claim(cluster.claim_and_wait_until_ready("a"), Reason.DELETED_BY_HAND)
+    uid = cluster.node("a").uid
+    cluster.run(1)
+    create_pending_pod(cluster.client, "p")
+    cluster.until("scheduled", lambda: pod(cluster).spec.node_name, within=60, step=5)
+    assert (cluster.node("a").uid, pod(cluster).spec.node_name, cluster.commands("b")) == (uid, "node-a", [])
+
+
+SSH = {"ssh": {"host": "a", "secretName": "ssh", "hostKey": f"ssh-ed25519 {'A' * 68}"}}
+PLUG = {"plug": {"kind": "tasmota", "address": "http://plug", "cutRunning": True}}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("shutdown", "earliest", "latest"), [(SSH, 30, 50), ({"sequence": [SSH, PLUG]}, 9, 13)])
+def test_boot_waits_for_the_heartbeat_after_ssh_and_for_ten_seconds_after_a_relay(cluster, shutdown, earliest, latest):
+    cluster.apply_group(wakeOnDemand={})
+    power = {"startup": PLUG, "shutdown": shutdown}
+    slot = {"startupPodSpec": None, "shutdownPodSpec": None, "power": power}
+    cluster.add_machine("a", slot=slot, boot_seconds=5, stop_seconds=1)
+    cluster.set_power_script("on", "a")
+    cluster.set_power_script("off", "a", seconds=3, result=PowerResult(power_state="off"))
+    cluster.delete_claim(cluster.claim_and_wait_until_ready("a"), Reason.DELETED_BY_HAND)
+    cluster.run(1)
+    create_pending_pod(cluster.client, "p")
+    wait_for_shutdown_job(cluster)
+    assert earliest <= cluster.until("the boot", lambda: cluster.commands("a") == ["on", "off", "on"]) <= latest
+
+
 def test_pod_wakes_another_machine_if_the_shutdown_fails(cluster):
     add_pool(cluster)
     cluster.set_power_script("off", "a", commands_sent=0, code=1, seconds=10)
@@ -147,3 +190,32 @@ def test_request_uses_the_machine_that_boots_for_a_withdrawn_pod(cluster):
     create_pending_pod(cluster.client, "p", cpu="4")
     cluster.until("running", lambda: pod(cluster).status.phase == "Running", within=20)
     assert (cluster.commands("a"), cluster.commands("b")) == (["on"], [])
+
+
+def replace_pod(cluster, **metadata):
+    """Fill a node that is always on, delete its pod with a grace period of 30 s, and create the replacement."""
+    add_pool(cluster)
+    cluster.add_machine("small", on=True, create_slot=False, group="none", boot_seconds=1)
+    cluster.run(6)
+    create_pending_pod(cluster.client, "old", cpu="4", metadata={"annotations": {STOP_SECONDS: "25"}, **metadata})
+    cluster.until("running", lambda: pod(cluster, "old").status.phase == "Running")
+    cluster.client.delete(Pod, "old", NAMESPACE)
+    create_pending_pod(cluster.client, "p", cpu="4")
+    cluster.run(5)
+
+
+def test_pod_waits_for_its_terminating_predecessor_across_a_restart(cluster):
+    replace_pod(cluster)
+    assert explain(cluster).startswith("it waits for terminating pods to leave node node-small")
+    cluster.restart()
+    cluster.run(45)
+    assert (pod(cluster).spec.node_name, cluster.claims(), pod_events(cluster)) == ("node-small", [], [])
+
+
+def test_pod_wakes_a_machine_once_its_predecessor_counts_as_stuck(cluster):
+    replace_pod(cluster, finalizers=["example.org/hold"])
+    cluster.set_behaviour("small", kubelet_hung=True)
+    cluster.run(33)
+    assert cluster.claims() == []
+    cluster.run(4)
+    assert [claim.slot_name for claim in cluster.claims()] == ["a"]

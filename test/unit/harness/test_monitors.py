@@ -4,7 +4,13 @@ import json
 
 import pytest
 from harness.monitors import MONITORS
-from harness.monitors.claims import CompletedWhenOff, DeletionsComplete, ReadyOrEndedInTime, ValidPhaseTransitions
+from harness.monitors.claims import (
+    CompletedWhenOff,
+    DeletionsComplete,
+    ReadyOnlyAfterBoot,
+    ReadyOrEndedInTime,
+    ValidPhaseTransitions,
+)
 from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
 from harness.monitors.power import (
     AllowedTargets,
@@ -29,6 +35,10 @@ from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, ANNOTATION_RECLAIM_DISABLED
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
+
+
+def booting():
+    return HistoryBuilder().claim("c", "booting").command("on", "c-startup").power("booting")
 
 
 def booted():
@@ -247,6 +257,7 @@ VIOLATIONS = {
         NoJobsWhileReclaimed,
         lambda: booted().put("reclaim", "m", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").command("off", "s"),
     ),
+    "S19": (ReadyOnlyAfterBoot, lambda: booting().claim("c", "ready")),
     "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
     "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
     "S10 no slot": (AllowedTargets, lambda: booted().delete("slot", "m").command("off", "c-startup")),
@@ -432,6 +443,7 @@ VALID_SCENARIOS = {
     ),
     "S8": (TargetSizeMatchesClaims, lambda: booted().read_target(1)),
     "S9": (NoJobsWhileReclaimed, lambda: shut_down(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
+    "S19": (ReadyOnlyAfterBoot, lambda: booting().power("up").claim("c", "ready")),
     "S18": (NoObsoleteJobUnsuspended, lambda: shut_down(delete_claim(booted()))),
     "S10": (AllowedTargets, lambda: shut_down(booted())),
     "L1": (BecomesIdle, booted),
@@ -607,6 +619,6 @@ def test_every_monitor_has_violation_scenario():
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
-        for letter, count in zip("SLHRUW", (18, 5, 4, 6, 3, 3), strict=True)
+        for letter, count in zip("SLHRUW", (19, 5, 4, 6, 3, 3), strict=True)
         for number in range(1, count + 1)
     }

@@ -11,7 +11,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import Monitor, ReplayState, RunHistory, TargetRead
-from harness.monitors.claims import CompletedWhenOff, DeletionsComplete, ReadyOrEndedInTime, ValidPhaseTransitions
+from harness.monitors.claims import (
+    CompletedWhenOff,
+    DeletionsComplete,
+    ReadyOnlyAfterBoot,
+    ReadyOrEndedInTime,
+    ValidPhaseTransitions,
+)
 from harness.monitors.decisions import (
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
@@ -66,6 +72,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoPodPoweredOffUnevicted,
     DryRunPredictsRealRun,
     BecomesIdle,
+    ReadyOnlyAfterBoot,
     ReadyOrEndedInTime,
     DeletionsComplete,
     NoStaleLocksOrCordons,

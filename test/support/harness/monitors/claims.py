@@ -140,6 +140,27 @@ class ValidPhaseTransitions(Monitor):
             yield f"another client moved claim {entry.name} to {new_phase}"
 
 
+class ReadyOnlyAfterBoot(Monitor):
+    """After a power-on command, a claim does not become ready before the machine has booted."""
+
+    guarantee = "S19"
+
+    def __init__(self) -> None:
+        self._booting: set[str] = set()
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if isinstance(entry, PowerCommand):
+            if (entry.command, entry.result) == ("on", "accepted") and not state.is_on(entry.machine):
+                self._booting.add(entry.machine)
+        elif isinstance(entry, PowerChange):
+            if entry.power == "up":
+                self._booting.discard(entry.machine)
+        elif entry.kind == "claim" and entry.before and entry.after:
+            is_passing_gate = (phase(entry.before), phase(entry.after)) == ("booting", "ready")
+            if is_passing_gate and entry.after["spec"]["slotRef"]["name"] in self._booting:
+                yield f"claim {entry.name} became ready before its machine had booted"
+
+
 class ReadyOrEndedInTime(Monitor):
     """Every claim is ready or terminal by its deadline plus one resync."""
 

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
-from harness.scenarios.lifecycle import Scenario
+from harness.scenarios.lifecycle import Scenario, boot
+from homelab_api.core import Pod
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 if TYPE_CHECKING:
@@ -20,7 +21,26 @@ def wake_for_wrong_guess(pool: VirtualPool, machine: str) -> None:
     assert [entry.failures for entry in WakeBackoff.read(pool.slot(machine)).active(pool.clock.now()).values()] == [1]
 
 
+def request_during_shutdown(pool: VirtualPool, machine: str) -> None:
+    """A pod arrives while the machine shuts down, and runs after the next boot. The device confirms the power-off."""
+    pool.delete_claim(pool.claims()[0], "DeletedByHand")
+    pool.until("the shutdown Job", lambda: any("shutdown" in job.name and not job.suspended for job in pool.jobs()))
+    create_pending_pod(pool.client, "request", pool.namespace)
+    pool.until("the pod runs", lambda: pool.client.get(Pod, "request", pool.namespace).status.phase == "Running")
+    pool.settle()
+    pool.client.delete(Pod, "request", pool.namespace, grace_period=0)
+    pool.until("the release", lambda: not any(claim.wants_machine for claim in pool.claims()))
+    assert not WakeBackoff.read(pool.slot(machine)).active(pool.clock.now())
+
+
 WAKE_SCENARIOS: Final = (
+    Scenario(
+        request_during_shutdown,
+        before=boot,
+        slot={"driver": "redfish"},
+        group={"wakeOnDemand": {"idleTimeout": "1m"}},
+        virtual_only=True,
+    ),
     Scenario(
         wake_for_wrong_guess,
         group={"wakeOnDemand": {"idleTimeout": "2m"}, "template": {"capacity": CAPACITY}},

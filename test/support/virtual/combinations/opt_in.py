@@ -7,15 +7,17 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import Call, Group
+from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.state import resume_annotation
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS
-from kube_sandbox.kubelet.runtime import RUN_SECONDS
+from kube_sandbox.kubelet.runtime import RUN_SECONDS, STOP_SECONDS
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.combinations.homelab import Homelab
+from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
@@ -66,6 +68,25 @@ class OptInHomelab(Homelab):
 
     def create_unschedulable_pod(self, _: Machine) -> str:
         return f"{self._create_pod(affinity=NEVER_SCHEDULED)} is created, and is never scheduled"
+
+    def request_during_shutdown(self, machine: Machine) -> str:
+        """Shut the machine down through a device that confirms the power-off, and create a pod meanwhile."""
+        if not self.takes_pods(machine.name) or self.active_claim(machine) is None:
+            return ""
+        self.cluster.client.patch(Node, machine.name, NAMESPACE, MergePatch({"spec": redfish_slot_spec(machine.name)}))
+        unclaimed = self.unclaim(machine)
+        self.cluster.run(self._rng.choice((1, 8, 20)))
+        return f"it is switched to Redfish, {unclaimed}, and {self._create_pod()} is created"
+
+    def restart_pod(self, _: Machine) -> str:
+        """Replace a pod without a controller, and do not wait until it has terminated."""
+        pods = [pod for pod in self.workloads() if pod.spec.node_name and not pod.metadata.owner_references]
+        if not pods:
+            return ""
+        old = self._rng.choice(pods)
+        self.cluster.annotate(old, {STOP_SECONDS: "20"})
+        self.cluster.client.delete(Pod, old.name, NAMESPACE)
+        return f"{old.name} terminates, and {self._create_pod()} is created"
 
     def _create_pod(self, **spec: object) -> str:
         name = f"pod-{next(self._numbers)}"
@@ -176,6 +197,8 @@ OPT_IN_FEATURES: Final[dict[str, tuple[Callable[[OptInHomelab, Machine], str], .
         OptInHomelab.remove_wake_on_demand,
         OptInHomelab.claim_woken_machine,
         OptInHomelab.create_unschedulable_pod,
+        OptInHomelab.restart_pod,
+        *(OptInHomelab.request_during_shutdown,) * 2,
         *(OptInHomelab.create_pod, OptInHomelab.create_pinned_pod) * 2,
         *(OptInHomelab.create_finishing_pod, OptInHomelab.create_replica_set) * 2,
         *(OptInHomelab.delete_pod,) * 6,
