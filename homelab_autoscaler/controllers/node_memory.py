@@ -14,11 +14,11 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
+from homelab_autoscaler.demand.pod_fit.device_summaries import SliceSummary
 from homelab_autoscaler.lifecycle.node.applied import report_applied
 from homelab_autoscaler.lifecycle.node.memory import (
     mark_pool_member,
     remember_node,
-    resources_settled_at,
     restore_patch,
     slot_node,
 )
@@ -26,8 +26,11 @@ from homelab_autoscaler.lifecycle.node.patches import drift_patch, on_demand_tai
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 from homelab_autoscaler.runtime.client import TokenBucket
+from homelab_autoscaler.slot.remembered_node import FEATURE_WAIT, RememberedNode
 
 if TYPE_CHECKING:
+    from homelab_api.meta import KubeObject
+    from homelab_autoscaler.controllers.demand.workloads import Workloads
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
 
 _DRIFT_BURST: Final = 10
@@ -38,8 +41,9 @@ _DRIFT_INTERVAL_SECONDS: Final = 30
 class NodeMemoryReconciler:
     """Copies user metadata from a slot's record to a new Node, and otherwise from the Node to the record."""
 
-    def __init__(self, deps: ControllerDependencies) -> None:
+    def __init__(self, deps: ControllerDependencies, workloads: Workloads) -> None:
         self._deps = deps
+        self._workloads = workloads
         self._drift_limits: dict[Request, TokenBucket] = {}
 
     def reconcile(self, request: Request) -> Result:
@@ -61,7 +65,7 @@ class NodeMemoryReconciler:
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)
         else:
-            remember_node(deps.client, deps.recorder, snapshot)
+            remember_node(deps.client, deps.recorder, snapshot, self._workloads.drivers_on(snapshot.node_name))
             if node is not None and (
                 patch := drift_patch(node, snapshot.slot, snapshot.group, snapshot.owning_claim)
                 or on_demand_taint_patch(node, snapshot.slot, snapshot.group)
@@ -70,20 +74,30 @@ class NodeMemoryReconciler:
                 if not self._drift_limits.setdefault(request, limit).try_take():
                     return Result(requeue_after=_DRIFT_INTERVAL_SECONDS)
                 report_applied(deps.recorder, snapshot.slot, node, deps.node_writer.apply(node, patch))
-        settled_at = resources_settled_at(node) if node is not None else None
-        if settled_at is None or settled_at <= snapshot.now:
+        record = RememberedNode.read(snapshot.slot)
+        if record is None or record.waiting_since is None or record.waiting_since + FEATURE_WAIT <= snapshot.now:
             return Result()
-        return Result(requeue_after=(settled_at - snapshot.now).total_seconds())
+        return Result(requeue_after=(record.waiting_since + FEATURE_WAIT - snapshot.now).total_seconds())
 
 
-def setup(manager: Manager, deps: ControllerDependencies) -> None:
+def setup(manager: Manager, deps: ControllerDependencies, workloads: Workloads) -> None:
     """Register the node memory controller."""
     namespace = deps.options.namespace
-    (
+    controller = (
         ControllerBuilder(manager, "node-memory")
         .for_(Node, namespace=namespace)
         .watches(CoreNode, EventMappers(deps.cached).slots_of_node, in_informer_thread=True)
         .watches(Group, EventMappers(deps.cached).slots_of_group, pool_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
-        .complete(deps.denial_reporter.wrap(NodeMemoryReconciler(deps), "node-memory", slot_denial_key))
+        .complete(deps.denial_reporter.wrap(NodeMemoryReconciler(deps, workloads), "node-memory", slot_denial_key))
     )
+
+    def on_slice_change(obj: KubeObject | None) -> None:
+        if isinstance(obj, SliceSummary):
+            slots = deps.cached.slots_for_node(obj.node_name)
+        else:
+            slots = deps.cached.slots.list() if obj is None and workloads.drivers_on("") is not None else []
+        for slot in slots:
+            controller.enqueue(Request(slot.namespace, slot.name))
+
+    workloads.subscribe(on_slice_change)

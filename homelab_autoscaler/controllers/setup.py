@@ -93,7 +93,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
         return Controllers(deps, set())  # The other controllers would start work that they may not finish.
     idle.setup(manager, deps, demand.workloads)
     maintenance.setup(manager, deps)
-    node_memory.setup(manager, deps)
+    node_memory.setup(manager, deps, demand.workloads)
     ejector = Ejector(deps, agent_config)
     reclaim_controller.setup(manager, deps, ejector)
     reclaim_request.setup(manager, deps, ejector)

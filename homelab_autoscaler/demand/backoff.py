@@ -16,6 +16,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
+from homelab_autoscaler.demand.upcoming import settled_at
 from homelab_autoscaler.slot.wake_backoff import TEMPLATE_KEY, TemplateBackoff, WakeBackoff, WakeOutcome
 
 if TYPE_CHECKING:
@@ -50,12 +51,6 @@ def templates_of(claim: NodeClaim) -> list[str]:
     """Return the keys of the templates for which the claim was created. Empty if it is not for pending pods."""
     keys = claim.metadata.annotations.get(names.ANNOTATION_WAKE_TEMPLATES, "").split(",", _MAX_TEMPLATES)
     return [key for key in keys if TEMPLATE_KEY.fullmatch(key)]
-
-
-def settled_at(claim: NodeClaim, settings: Settings) -> datetime | None:
-    """Return when the scheduler has had enough time to use the claim's machine, or None if it is not ready yet."""
-    ready_at = claim.status.ready_at
-    return ready_at and ready_at + timedelta(seconds=settings.wake_settle_time)
 
 
 def backoff_rejection(record: WakeBackoff, pod: PodSummary, now: datetime) -> Rejection | None:
@@ -96,7 +91,8 @@ def _observe(
             continue
         key = template_key(pod)
         if not pod.state.node_name:
-            outcome = WakeOutcome.UNSCHEDULABLE if _is_rejected(pod, claim, settings, now) else WakeOutcome.WITHDRAWN
+            is_rejected = _is_rejected(pod, claim, view, settings, now)
+            outcome = WakeOutcome.UNSCHEDULABLE if is_rejected else WakeOutcome.WITHDRAWN
         elif pod.state.node_name != claim.status.node_name:
             outcome = WakeOutcome.UNUSED
         else:
@@ -107,12 +103,15 @@ def _observe(
     return replace(record, outcomes=outcomes | recovered)
 
 
-def _is_rejected(pod: PodSummary, claim: NodeClaim, settings: Settings, now: datetime) -> bool:
+def _is_rejected(pod: PodSummary, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime) -> bool:
     """Return whether the scheduler has had time to place the pod on the machine, and has not done so."""
     since, ready_at = pod.state.unschedulable_since, claim.status.ready_at
-    is_settled = _is_idle_release(claim) or (claim.wants_machine and now >= (settled_at(claim, settings) or now))
-    if since is None or ready_at is None or not is_settled:
+    is_settled = claim.wants_machine and now >= (settled_at(view, claim, settings, now) or now)
+    if since is None or ready_at is None or not (is_settled or _is_idle_release(claim)):
         return False
+    users = (other for other in view.pods_on(claim.status.node_name) if other.state.resource_claims and not other.ended)
+    if pod.state.resource_claims and any(users):
+        return False  # It may only be waiting for the device that the other pod uses.
     # A later pod may only be waiting for its terminating predecessor, or may have arrived during the drain.
     until = claim.metadata.deletion_timestamp or now
     return since <= ready_at or since + timedelta(seconds=settings.wake_settle_time) <= until

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -13,6 +14,14 @@ from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.availability import AvailabilityInput
+from homelab_autoscaler.demand.pod_fit.device_summaries import (
+    DEVICE_KINDS,
+    ClaimTemplateSummary,
+    DeviceClassSummary,
+    ResourceClaimSummary,
+    SliceSummary,
+)
+from homelab_autoscaler.demand.pod_fit.devices import Devices
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.volumes import Storage
 from homelab_autoscaler.lifecycle.snapshot_readers import (
@@ -22,12 +31,14 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_job,
     slot_of_scheduled_machine,
 )
+from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 from homelab_autoscaler.slot.device_conflicts import device_index_keys, find_lost_device
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
+    from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.runtime import Client
 
 T = TypeVar("T", bound=KubeObject)
@@ -56,7 +67,7 @@ class ClusterView:
     """The pools and workloads of a cluster at about the same time. Lookups build their index on first use.
 
     Attributes:
-        objects: The objects of each of the `VIEW_KINDS`. A kind that is left out has no objects.
+        objects: The objects of each of the `VIEW_KINDS` and `DEVICE_KINDS`. A kind that is left out has no objects.
     """
 
     objects: Mapping[type[KubeObject], Sequence[Any]]
@@ -71,8 +82,19 @@ class ClusterView:
 
     @cached_property
     def storage(self) -> Storage:
-        """The storage objects. Use `storage.needs_of` to get the needs of a pod."""
+        """The storage objects."""
         return Storage(self.all(PersistentVolumeClaim), self.all(PersistentVolume), self.all(StorageClass))
+
+    @cached_property
+    def devices(self) -> Devices:
+        """The objects of Dynamic Resource Allocation."""
+        claims, templates = self.all(ResourceClaimSummary), self.all(ClaimTemplateSummary)
+        return Devices(self.all(SliceSummary), self.all(DeviceClassSummary), claims, templates)
+
+    def needs_of(self, pod: PodSummary) -> Needs:
+        """Return the needs of a pending pod, including those of its volumes and, if they can be read, its devices."""
+        needs = self.storage.needs_of(pod)
+        return self.devices.add_needs(pod, needs) if SliceSummary in self.objects else needs
 
     def slots_of(self, group: Group) -> Sequence[Node]:
         """Return the slots of a pool."""
@@ -81,6 +103,10 @@ class ClusterView:
     def group_of(self, slot: Node) -> Group | None:
         """Return a slot's Group, or None if it does not exist."""
         return next(iter(self._find(Group, _own_key, f"{slot.namespace}/{slot.group}")), None)
+
+    def slot_of(self, claim: NodeClaim) -> Node | None:
+        """Return a claim's slot, or None if it does not exist."""
+        return next(iter(self._find(Node, _own_key, f"{claim.namespace}/{claim.slot_name}")), None)
 
     def claims_of(self, slot: Node) -> Sequence[NodeClaim]:
         """Return all claims of a slot, including finished ones."""
@@ -139,9 +165,10 @@ def read_cluster_view(client: Client, namespace: str | None) -> ClusterView:
     Raises:
         ApiError: A request failed.
     """
-    return ClusterView(
-        {kind: client.list(kind, namespace if kind in POOL_KINDS else None).items for kind in VIEW_KINDS}
-    )
+    objects = {kind: client.list(kind, namespace if kind in POOL_KINDS else None).items for kind in VIEW_KINDS}
+    with suppress(ForbiddenError, KindNotServedError):
+        objects |= {kind: client.list(kind).items for kind in DEVICE_KINDS}
+    return ClusterView(objects)
 
 
 def _own_key(obj: KubeObject) -> Iterable[str]:

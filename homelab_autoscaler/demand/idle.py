@@ -21,10 +21,11 @@ from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import hourly_rate
 from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.demand.backoff import settled_at, template_key, templates_of
+from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
+from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import is_lasting, is_workload
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.intent import Intent, Release
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
 NOT_NEEDED: Final = "NotNeeded"
 RELEASE_BLOCKED: Final = "ReleaseBlocked"
 NEEDED_BY_PODS: Final = "NeededByPods"
+WAITING_FOR_FEATURES: Final = "WaitingForFeatures"
 PODS_UNKNOWN: Final = new_condition(
     ClaimCondition.IDLE, False, "PodsUnknown", "the operator cannot read the pods. See the conditions of the Group"
 )
@@ -77,6 +79,7 @@ class Candidate:
         idle_since: The start of the idle timeout. It has no meaning while `blocking_pods` is not empty.
         blocker: What else keeps the machine on, or "".
         blocked_until: When the passing of time may end that, or None.
+        is_upcoming: Whether the blocker is a wait for devices or labels, during which the idle timeout does not run.
     """
 
     slot: Node
@@ -88,6 +91,7 @@ class Candidate:
     idle_since: datetime
     blocker: str = ""
     blocked_until: datetime | None = None
+    is_upcoming: bool = False
 
     @property
     def due_at(self) -> datetime:
@@ -121,6 +125,8 @@ class Candidate:
         """The claim's `Idle` condition, without its transition time."""
         if self.blocking_pods:
             return needed_by(self.blocking_pods)
+        if self.is_upcoming:
+            return new_condition(ClaimCondition.IDLE, False, WAITING_FOR_FEATURES, self.blocker)
         if self.blocker:
             message = f"no running pod needs the machine, but it stays on: {self.blocker}"
             return new_condition(ClaimCondition.IDLE, True, RELEASE_BLOCKED, message)
@@ -237,10 +243,11 @@ def plan_releases(
                 _waiting_pods(view, candidate, settings, now) if now >= candidate.due_at else (),
                 _earlier_releases(view, candidate, now) if now >= candidate.due_at else (),
             )
-        blocker, until = next(blockers, ("", None))
+        wait = find_feature_wait(view, candidate.slot, now)
+        blocker, until = wait or next(blockers, ("", None))
         if candidate.is_free and not blocker:
             sizes[pool] -= 1
-        plan.append(replace(candidate, blocker=blocker, blocked_until=until))
+        plan.append(replace(candidate, blocker=blocker, blocked_until=until, is_upcoming=wait is not None))
     # Of the machines that are due, the empty ones are released first, so that no pod is moved twice.
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
 
@@ -328,7 +335,7 @@ def _waiting_pods(
 
     If the machine has been ready for a while, the scheduler has rejected it for every other unschedulable pod.
     """
-    node, until = view.node_of(candidate.slot), settled_at(candidate.claim, settings) or now
+    node, until = view.node_of(candidate.slot), settled_at(view, candidate.claim, settings, now) or now
     if node is None:
         return
     room = current_rooms([node], view.pods_on(node.name))[node.name]

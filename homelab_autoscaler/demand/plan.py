@@ -30,7 +30,6 @@ from homelab_autoscaler.demand.backoff import (
     backoff_rejection,
     current_record,
     list_templates,
-    settled_at,
     templates_of,
 )
 from homelab_autoscaler.demand.cluster import key_of
@@ -42,6 +41,7 @@ from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCaus
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
+from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -241,7 +241,8 @@ class WakePlanner:
             slot, action = self._slots_by_name[chosen], "it wakes" if chosen in choice.wake else "it waits for"
             is_deferred = (shutdown := self._candidate(slot).shutdown) and not shutdown.is_over(self._now)
             message = describe_deferred(chosen) if is_deferred else f"{action} machine {chosen}"
-            return PodVerdict(message, slot, machines)
+            wait = None if chosen in choice.wake else find_feature_wait(self._view, slot, self._now)
+            return PodVerdict(f"{message}: {wait.message}" if wait else message, slot, machines)
         if not self._is_in_scope(pod):
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
         return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
@@ -330,7 +331,7 @@ class WakePlanner:
         reasons = ((name, backoff_rejection(record, pod, self._now)) for name, record in self._backed_off.items())
         ignoring = (slot for group in self._pools if is_ignored(pod, group) for slot in self._view.slots_of(group))
         excluded = {name: why for name, why in reasons if why} | {self._name(slot): _IGNORED for slot in ignoring}
-        return PendingPod(pod, self._view.storage.needs_of(pod), excluded)
+        return PendingPod(pod, self._view.needs_of(pod), excluded)
 
     @cached_property
     def _choice(self) -> Choice:
@@ -355,7 +356,8 @@ class WakePlanner:
     @cached_property
     def _other_rooms(self) -> list[Room]:
         own = {slot.spec.kubernetes_node_name for slot in self._slots}
-        return list(current_rooms((node for node in self._view.all(CoreNode) if node.name not in own), ()).values())
+        rooms = current_rooms((node for node in self._view.all(CoreNode) if node.name not in own), ())
+        return [self._view.devices.with_drivers(room) for room in rooms.values()]
 
     @cached_property
     def _machines(self) -> list[MachineOption]:
@@ -374,10 +376,11 @@ class WakePlanner:
         view, slot, settings = self._view, entry.slot, entry.group.spec.wake_on_demand
         node, name = view.node_of(slot), slot.spec.kubernetes_node_name
         pods = [*view.pods_on(name), *(pod for pod in self._expected_pods if pod.occupied_node == name)]
+        room = expected_room(slot, entry.group, node, view.all(DaemonSetSummary), pods)
         machine = MachineOption(
             self._name(slot),
             self._name(entry.group),
-            expected_room(slot, entry.group, node, view.all(DaemonSetSummary), pods),
+            view.devices.with_drivers(room, slot, node),
             pinned_only=settings is not None and settings.pods is WakeFor.PINNED,
         )
         if entry.claim is None:
@@ -398,7 +401,7 @@ class WakePlanner:
             return _unavailable("is cordoned") if is_cordoned else None
         if observed_power(node) is not PowerState.ON:
             return _unavailable("is not responding")
-        until = settled_at(claim, self._settings)
+        until = settled_at(self._view, claim, self._settings, self._now)
         self._recheck(until)
         return None if until is not None and self._now < until else _ALREADY_ON
 

@@ -229,6 +229,10 @@ MANAGER_PERMISSIONS: Final = (
     ),
     Permission(PermissionScope.CLUSTER, "storage.k8s.io", "storageclasses", ("list", "watch"), "wake on demand"),
     Permission(PermissionScope.CLUSTER, "apps", "daemonsets", ("list", "watch"), "wake on demand"),
+    *(
+        Permission(PermissionScope.CLUSTER, "resource.k8s.io", resource, ("list", "watch"), "wake on demand with DRA")
+        for resource in ("deviceclasses", "resourceclaims", "resourceclaimtemplates", "resourceslices")
+    ),
     Permission(PermissionScope.CLUSTER, "", "events", ("create",), "events of pending pods"),
 )
 

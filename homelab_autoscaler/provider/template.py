@@ -158,9 +158,9 @@ def _shared_labels(group: Group, slots: Sequence[Node]) -> dict[str, str]:
     for slot in bootable(slots):
         record, configured = RememberedNode.read(slot), configured_metadata(slot, group).labels
         listed.update(configured)
-        machines.append((record.labels if record else {}) | configured)
+        machines.append((record.fit_labels if record else {}) | configured)
         if record:
-            known_machines.append(record.labels)
+            known_machines.append(record.fit_labels)
     remembered = {key: value for key, value in _common_entries(known_machines).items() if key not in listed}
     return remembered | _common_entries(machines)
 

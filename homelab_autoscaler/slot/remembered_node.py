@@ -1,6 +1,6 @@
 """The record of a machine's last ready Node, which is stored in a slot annotation and outlives the Node object.
 
-The record holds only user metadata: labels, taints and annotations that nothing would set again on a new Node, or that
+Only user metadata is restored: labels, taints and annotations that nothing would set again on a new Node, or that
 are safe to set early. The same filter applies when a record is written and when it is read. A forged record therefore
 cannot request a reclaim or mark a control plane, even without the admission policy.
 
@@ -11,15 +11,17 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, Self
+from typing import TYPE_CHECKING, Final, Self, TypeVar
 
 import orjson
 
 from homelab_api import names
 from homelab_api.control_plane import is_marker
 from homelab_api.core import Taint
-from homelab_autoscaler.slot.record import Record
+from homelab_api.quantity import valid_quantities
+from homelab_autoscaler.slot.record import Count, Record, Time
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -32,6 +34,19 @@ _MAX_LISTED_KEYS: Final = 5
 _RESERVED_BYTES: Final = 2048
 """Room for the names of `_MAX_LISTED_KEYS` dropped keys, each of up to 317 characters."""
 _MAX_RESOURCES: Final = 32
+_MAX_DRIVERS: Final = 16
+_MAX_FEATURE_BYTES: Final = 8 * 1024
+"""The limit for each of `running_labels` and `missing`."""
+V = TypeVar("V")
+
+FEATURE_WAIT: Final = timedelta(minutes=10)
+"""How long a ready node may take to get its devices and labels. NVIDIA's GPU Operator needs three to five minutes."""
+# The prefixes of the keys in `RememberedNode.missing`
+RESOURCE: Final = "resource "
+LABEL: Final = "label "
+DRIVER: Final = "DRA driver "
+FIRST_DRIVER: Final = f"{DRIVER}(any)"
+"""Is missing until a machine has had a driver, or has been ready for `FEATURE_WAIT` without one."""
 
 _NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 _DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
@@ -62,13 +77,19 @@ _MANAGED: Final = (
     "rke2.io",
     "kubevirt.io/schedulable",
 )
-_MANAGED_LABELS: Final = (
-    *_MANAGED,
+_LABELS_KNOWN_IN_ADVANCE: Final = (
+    names.GROUP,
+    names.OPERATOR_DOMAIN,
+    "5spot.finos.org",
     names.RESTRICTED_DOMAIN,  # These labels grant trust, so their Node is kept instead. See `is_restricted_label`.
     "beta.kubernetes.io",
     "kubernetes.io/arch",
     "kubernetes.io/hostname",
     "kubernetes.io/os",
+)
+_MANAGED_LABELS: Final = (
+    *_MANAGED,
+    *_LABELS_KNOWN_IN_ADVANCE,
     "node.kubernetes.io/instance-type",
     "node.kubernetes.io/windows-build",
 )
@@ -100,6 +121,8 @@ _NOT_MANAGED: Final = (
     # Node Feature Discovery lists its labels here. Without the list, it could not remove a restored label.
     "nfd.node.kubernetes.io",
 )
+_DISCOVERED_LABELS: Final = ("feature.node.kubernetes.io", "amd.com", "intel.com", "kubevirt.io", "nvidia.com")
+_NFD_LABEL_LIST: Final = "nfd.node.kubernetes.io/feature-labels"
 
 
 @dataclass(frozen=True)
@@ -140,6 +163,18 @@ class RememberedNode(Record):
     """How many keys did not fit into the record."""
     dropped_keys: list[str] = field(default_factory=list)
     """The first few of those keys."""
+    running_labels: dict[str, str] = field(default_factory=dict)
+    """Further labels that the node has while it runs. They decide which pods fit, and are never restored."""
+    device_drivers: list[str] | None = None
+    """The DRA drivers that publish devices of the node. Absent if that is unknown."""
+    missing: dict[str, Count] = field(default_factory=dict)
+    """The resources, labels and drivers that the node lacks, each with the number of boots in a row without it."""
+    boot: str = ""
+    """The last boot in which the operator waited for any of them."""
+    waiting_since: Time | None = None
+    """The start of that wait. Absent once the boot has been counted."""
+    arrived_at: Time | None = None
+    """When one of them last appeared during a wait."""
 
     @classmethod
     @lru_cache(maxsize=256)
@@ -152,14 +187,41 @@ class RememberedNode(Record):
         """The keys of all taints, labels and annotations."""
         return [*(taint.key for taint in self.taints), *self.labels, *self.annotations]
 
-    def sanitized(self) -> Self:
-        """Return a copy without the entries that are invalid or that another component manages."""
+    @property
+    def fit_labels(self) -> dict[str, str]:
+        """The remembered labels of the running node."""
+        return self.labels | self.running_labels
+
+    @property
+    def features(self) -> set[str]:
+        """Everything that the machine is remembered to have, as keys for `missing`."""
+        kinds = ((RESOURCE, self.allocatable), (LABEL, self.fit_labels), (DRIVER, self.device_drivers or ()))
+        return {prefix + name for prefix, entries in kinds for name in entries}
+
+    def with_valid_features(self) -> Self:
+        """Return a copy whose resources, drivers and running labels are valid and limited in size."""
         resources = [
             (name, amount)
-            for name, amount in self.allocatable.items()
+            for name, amount in valid_quantities(self.allocatable).items()
             if KEY_SYNTAX.fullmatch(name) and VALUE_SYNTAX.fullmatch(amount)
         ]
         resources.sort(key=lambda entry: ("/" in entry[0], entry[0]))  # The limit must not drop CPU or memory.
+        labels = {
+            key: value
+            for key, value in self.running_labels.items()
+            if _is_user_entry(key, value, _LABELS_KNOWN_IN_ADVANCE) and VALUE_SYNTAX.fullmatch(value)
+        }
+        drivers = self.device_drivers and [name for name in self.device_drivers if re.fullmatch(_NAME, name)]
+        return replace(
+            self,
+            allocatable=dict(resources[:_MAX_RESOURCES]),
+            running_labels=_limit_features(labels),
+            device_drivers=drivers and drivers[:_MAX_DRIVERS],
+            missing=_limit_features(self.missing),
+        )
+
+    def sanitized(self) -> Self:
+        """Return a copy without the entries that are invalid or that another component manages."""
         taints = {
             (taint.key, taint.effect): Taint(key=taint.key, effect=taint.effect, value=taint.value or None)
             for taint in self.taints
@@ -168,10 +230,9 @@ class RememberedNode(Record):
             and taint.effect in _EFFECTS
         }
         return replace(
-            self,
+            self.with_valid_features(),
             architecture=self.architecture if VALUE_SYNTAX.fullmatch(self.architecture) else "",
             operating_system=self.operating_system if VALUE_SYNTAX.fullmatch(self.operating_system) else "",
-            allocatable=dict(resources[:_MAX_RESOURCES]),
             labels={
                 key: value
                 for key, value in self.labels.items()
@@ -236,6 +297,11 @@ def is_restricted_label(key: str) -> bool:
     return _is_listed(key, [names.RESTRICTED_DOMAIN]) and key not in {names.LABEL_NAMESPACE, names.LABEL_WORKER}
 
 
+def is_discovered_label(key: str, record: RememberedNode) -> bool:
+    """Return whether an agent such as Node Feature Discovery sets this label of the recorded node."""
+    return _is_listed(key, _DISCOVERED_LABELS) or key in record.annotations.get(_NFD_LABEL_LIST, "").split(",")
+
+
 def is_in_kubernetes_domain(key: str) -> bool:
     """Return whether the key is in a domain in which NodeRestriction limits what a kubelet can set."""
     return _is_listed(key, ["kubernetes.io", "k8s.io"])
@@ -245,6 +311,16 @@ def describe_keys(keys: list[str], count: int) -> str:
     """List the first few of `count` keys for a message."""
     listed = keys[:_MAX_LISTED_KEYS]
     return ", ".join(listed) + (f" and {count - len(listed)} more" if count > len(listed) else "")
+
+
+def _limit_features(entries: Mapping[str, V]) -> dict[str, V]:
+    """Keep the entries that fit. Labels are dropped first, beginning with the hundreds that describe the CPU."""
+    room, kept = _MAX_FEATURE_BYTES, {}
+    for key in sorted(entries, key=lambda key: (key.startswith(LABEL), "cpu" in key, key)):
+        room -= len(orjson.dumps({key: entries[key]}))
+        if room >= 0:
+            kept[key] = entries[key]
+    return kept
 
 
 def _is_user_entry(key: str, value: str, managed: Iterable[str]) -> bool:

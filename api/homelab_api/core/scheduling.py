@@ -125,6 +125,14 @@ class SpreadConstraint(KubeModel):
     node_taints_policy: str = "Ignore"
 
 
+class PodResourceClaim(KubeModel):
+    """An entry of a pod's `resourceClaims` or `resourceClaimStatuses`."""
+
+    name: str = ""
+    resource_claim_name: str = ""
+    resource_claim_template_name: str = ""
+
+
 class SchedulingSpec(KubeModel):
     """The fields of a pod spec that the scheduler reads."""
 
@@ -142,7 +150,7 @@ class SchedulingSpec(KubeModel):
     tolerations: tuple[SchedulingToleration, ...] = ()
     volumes: tuple[SchedulingVolume, ...] = ()
     topology_spread_constraints: tuple[SpreadConstraint, ...] = ()
-    resource_claims: tuple[Present, ...] = ()
+    resource_claims: tuple[PodResourceClaim, ...] = ()
     scheduling_gates: tuple[Present, ...] = ()
 
 
@@ -176,6 +184,7 @@ class SchedulingStatus(KubeModel):
     conditions: tuple[PodCondition, ...] = ()
     container_statuses: tuple[ContainerAllocation, ...] = ()
     init_container_statuses: tuple[ContainerAllocation, ...] = ()
+    resource_claim_statuses: tuple[PodResourceClaim, ...] = ()
 
 
 class PodManifest(KubeObject):

@@ -290,6 +290,7 @@ class SlotCondition(ConditionType):
     NODE_METADATA_DROPPED = "NodeMetadataDropped", Polarity.NOTICE_IF_TRUE
     NODE_METADATA_SKIPPED = "NodeMetadataSkipped", Polarity.NOTICE_IF_TRUE
     NODE_CAPACITY_MISMATCH = "NodeCapacityMismatch", Polarity.NOTICE_IF_TRUE
+    NODE_FEATURES_MISSING = "NodeFeaturesMissing", Polarity.NOTICE_IF_TRUE
     MAINTENANCE_BOOT_FAILED = "MaintenanceBootFailed", Polarity.PROBLEM_IF_TRUE
     MAINTENANCE_BLOCKED = "MaintenanceBlocked", Polarity.PROBLEM_IF_TRUE
     CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE

@@ -83,7 +83,8 @@ class WakeReconciler:
         self._deps = deps
         self._intent, self._workloads = intent, intent.workloads
         self._enqueue_slot = enqueue_slot
-        self._has_view = False
+        self._kinds: set[type[KubeObject]] = set()
+        """The kinds in the last view. Empty if there was none."""
         self._batch_ends_at: float | None = None
         self._recorded: set[tuple[str, str, str]] = set()
         self._room_waits: Mapping[str, RoomWait] = {}
@@ -106,7 +107,7 @@ class WakeReconciler:
         deps, self._templates = self._deps, None
         if not self._is_in_use():
             self._workloads.stop(_NAME)
-            self._has_view = False
+            self._kinds = set()
             self._predict(WakePlan())
             self._write_status(None, None)
             return Result()
@@ -114,8 +115,8 @@ class WakeReconciler:
         view = self._workloads.view()
         if view is None:
             return self._wait_for_view()
-        if not self._has_view:
-            self._has_view = True
+        if self._kinds != view.objects.keys():  # The DRA kinds can appear later.
+            self._kinds = set(view.objects)
             self._workloads.notify(None)
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
         plan, self._room_waits = planner.plan(), planner.room_waits
@@ -139,7 +140,7 @@ class WakeReconciler:
         return any(map(_needs_workloads, (*self._deps.cached.groups.list(), *self._deps.cached.claims.list())))
 
     def _wait_for_view(self) -> Result:
-        deps, self._has_view = self._deps, False
+        deps, self._kinds = self._deps, set()
         failure = self._workloads.find_failure()
         if failure is None:
             return Result(requeue_after=_SYNC_POLL_SECONDS)

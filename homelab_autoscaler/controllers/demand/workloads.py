@@ -6,8 +6,11 @@ import threading
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_autoscaler.demand.cluster import VIEW_KINDS, WORKLOAD_KINDS, ClusterView
+from homelab_autoscaler.demand.pod_fit.device_summaries import DEVICE_KINDS, SliceSummary
+from homelab_autoscaler.demand.pod_fit.devices import drivers_on
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary, trim_pod
 from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selector
+from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -17,6 +20,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache.dynamic import DynamicWatch
 
 _TRANSFORMS: Final[dict[type[KubeObject], Any]] = {PodSummary: trim_pod}
+_UNAVAILABLE_RETRY_SECONDS: Final = 240.0
+"""The minimum time between two attempts to watch a DRA kind that is not served or is denied."""
 
 
 class _Watch(NamedTuple):
@@ -24,6 +29,16 @@ class _Watch(NamedTuple):
     started_at: float
     earlier_error: Exception | None
     """The error of the previous watch, if that never synced."""
+    is_optional: bool
+
+    @property
+    def error(self) -> Exception | None:
+        return self.watch.error or (None if self.watch.is_current else self.earlier_error)
+
+    @property
+    def is_unavailable(self) -> bool:
+        """Whether the operator works without this kind, because it is not served or is denied."""
+        return self.is_optional and isinstance(self.error, KindNotServedError | ForbiddenError)
 
 
 class Workloads:
@@ -58,13 +73,15 @@ class Workloads:
         """Start the watches that are not running, unless one has only just failed."""
         with self._lock:
             self._users.add(user)
-            for kind in WORKLOAD_KINDS:
+            for kind in (*DEVICE_KINDS, *WORKLOAD_KINDS):
                 old, now = self._watches.get(kind), self._clock.monotonic()
-                if old is None or (old.watch.error and now - old.started_at >= self._retry_seconds):
+                delay = _UNAVAILABLE_RETRY_SECONDS if old and old.is_unavailable else self._retry_seconds
+                if old is None or (old.watch.error and now - old.started_at >= delay):
                     watch = self._cache.start_watch(kind, None, self.notify, transform=_TRANSFORMS.get(kind))
                     # An error after a long time is routine, for example an expired resourceVersion.
-                    is_repeated = old is not None and now - old.started_at < 3 * self._retry_seconds
-                    self._watches[kind] = _Watch(watch, now, old.watch.error if old and is_repeated else None)
+                    is_repeated = old is not None and (old.is_unavailable or now - old.started_at < 3 * delay)
+                    earlier_error = old.watch.error if old and is_repeated else None
+                    self._watches[kind] = _Watch(watch, now, earlier_error, kind in DEVICE_KINDS)
 
     def stop(self, user: str) -> None:
         """Stop all watches and drop their objects, unless another controller uses them."""
@@ -77,17 +94,28 @@ class Workloads:
         """Return a kind that cannot be watched and the error, or None."""
         with self._lock:
             for kind, entry in self._watches.items():
-                if error := entry.watch.error or (None if entry.watch.is_current else entry.earlier_error):
+                if (error := entry.error) and not entry.is_unavailable:
                     return kind, error
         return None
 
     def view(self) -> ClusterView | None:
         """Return the cached objects, or None unless every watch has synced and is still running."""
-        with self._lock:
-            watches = {kind: entry.watch for kind, entry in self._watches.items()}
+        watches = self._usable_watches()
         if not watches or not all(watch.is_current for watch in watches.values()):
             return None
-        return ClusterView({kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in VIEW_KINDS})
+        return ClusterView(
+            {kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in {*VIEW_KINDS, *watches}}
+        )
+
+    def drivers_on(self, node_name: str) -> frozenset[str] | None:
+        """Return the DRA drivers that publish devices of a node, or None if the ResourceSlices are not known."""
+        entry = self._watches.get(SliceSummary)
+        return drivers_on(node_name, entry.watch.list()) if entry and entry.watch.is_current else None
+
+    def _usable_watches(self) -> dict[type[KubeObject], DynamicWatch[Any]]:
+        with self._lock:
+            has_devices = not any(entry.is_unavailable for entry in self._watches.values())
+            return {kind: entry.watch for kind, entry in self._watches.items() if has_devices or not entry.is_optional}
 
     def with_current_pods(self, view: ClusterView, node_name: str) -> ClusterView:
         """Return the view with the node's unfinished pods read from the API server.

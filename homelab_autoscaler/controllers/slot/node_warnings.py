@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_api.v2alpha1 import PowerState, SlotCondition
-from homelab_autoscaler.lifecycle.node.memory import resources_settled_at
+from homelab_autoscaler.lifecycle.node.features import is_ready_for
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import describe_keys
 
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _TOLERANCE_PERCENT: Final = 5
+_DEVICE_PLUGIN_WAIT: Final = timedelta(minutes=5)
 
 
 def skipped_metadata_condition(snapshot: SlotSnapshot) -> Condition | None:
@@ -33,8 +35,7 @@ def capacity_mismatch_condition(snapshot: SlotSnapshot) -> Condition | None:
     if node is None or snapshot.power is not PowerState.ON:
         return None
     allocatable = valid_quantities(node.status.allocatable)
-    settled_at = resources_settled_at(node)
-    is_settled = settled_at is not None and settled_at <= snapshot.now
+    is_settled = not node.spec.unschedulable and is_ready_for(node, _DEVICE_PLUGIN_WAIT, snapshot.now)
     differences = []
     for name, text in sorted(valid_quantities(snapshot.slot.spec.node_capacity).items()):
         reported = allocatable.get(name, "0")

@@ -11,6 +11,7 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
 from homelab_autoscaler.lifecycle.status.conditions import for_claim, last_job_failure
@@ -48,6 +49,7 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.NODE_METADATA_DROPPED,
     SlotCondition.NODE_METADATA_SKIPPED,
     SlotCondition.NODE_CAPACITY_MISMATCH,
+    SlotCondition.NODE_FEATURES_MISSING,
     SlotCondition.CIRCUIT_LIMITS_DIFFER,
     SlotCondition.POWER_MISMATCH,
     SlotCondition.MAINTENANCE_BOOT_FAILED,
@@ -108,6 +110,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     ]
     warnings = (
         dropped_keys_condition(slot),
+        missing_features_condition(slot),
         invalid_annotation_condition(snapshot),
         skipped_metadata_condition(snapshot),
         capacity_mismatch_condition(snapshot),

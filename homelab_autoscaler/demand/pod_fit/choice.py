@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import abbreviate
+from homelab_autoscaler.demand.pod_fit.devices import with_unknown_machines
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.pod_fit.index import RoomIndex, group_nodes, members, union
 from homelab_autoscaler.demand.pod_fit.packing import Item, Packer
@@ -33,7 +34,7 @@ class PendingPod:
 
     Attributes:
         pod: The pod.
-        needs: Its needs, from `Storage.needs_of`.
+        needs: Its needs, from `ClusterView.needs_of`.
         excluded: The slots that it must not use, each with the reason.
     """
 
@@ -82,10 +83,25 @@ def choose_machines(
         topology: The Nodes that exist and their pods. The default is an empty cluster.
         explain: The key of a pod for which to fill in `Choice.rejected`.
     """
-    fleet = _Fleet(machines, other_nodes)
+    fleet, topology = _Fleet(machines, other_nodes), topology or Topology((), ())
+    choice, rooms = _choose(pods, fleet, limits, topology, explain), [machine.room for machine in machines]
+    # A machine whose DRA drivers are unknown is only for the pods that the other machines cannot take.
+    relaxed = [
+        replace(entry, needs=with_unknown_machines(entry.needs, rooms)) if entry.pod.key in choice.unplaced else entry
+        for entry in pods
+    ]
+    if relaxed == list(pods):
+        return choice
+    second = _choose(relaxed, fleet, limits, topology, explain)
+    return replace(second, pinned=choice.pinned | second.pinned)
+
+
+def _choose(
+    pods: Sequence[PendingPod], fleet: _Fleet, limits: Mapping[str, int], topology: Topology, explain: str
+) -> Choice:
     choice, items = Choice(), {}
-    usable = [machine.room for machine in machines if not machine.obstacle]
-    constraints = (topology or Topology((), ())).constrain([entry.pod for entry in pods], usable)
+    usable = [machine.room for machine in fleet.machines if not machine.obstacle]
+    constraints = topology.constrain([entry.pod for entry in pods], usable)
     for entry, constraint in zip(pods, constraints, strict=True):
         items[entry.pod.key] = Item(entry.needs, fleet.candidates(entry), constraint)
         if machine := fleet.tied_machine(entry):

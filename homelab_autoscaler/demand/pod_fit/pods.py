@@ -58,6 +58,7 @@ class PodState(NamedTuple):
         runs_to_completion: Whether its `restartPolicy` is not `Always`.
         ended_at: When the last container of a finished pod ended, if that is known.
         pvc_names: The pod's PersistentVolumeClaims, including those of ephemeral volumes.
+        resource_claims: The name of each ResourceClaim and of its template. Either may be "".
         template: A digest that is the same for the replicas of a workload and for the runs of a CronJob.
         scheduled_at: When the pod was bound to its node, or None.
         has_restarted: Whether a container has been restarted.
@@ -77,6 +78,7 @@ class PodState(NamedTuple):
     runs_to_completion: bool = False
     ended_at: datetime | None = None
     pvc_names: tuple[str, ...] = ()
+    resource_claims: tuple[tuple[str, str], ...] = ()
     template: str = ""
     scheduled_at: datetime | None = None
     has_restarted: bool = False
@@ -101,10 +103,14 @@ class DaemonSetState(NamedTuple):
     is_available: bool = False
 
 
-class _Summary(KubeObject):
+class Summary(KubeObject):
+    """The base class of summaries."""
+
     read_limit: ClassVar[int] = 64 * 1024
     expendable_fields: ClassVar[tuple[str, ...]] = ("metadata.annotations", "metadata.ownerReferences")
 
+
+class _Summary(Summary):
     needs: Needs = Needs()
 
 
@@ -126,7 +132,7 @@ class PodSummary(_Summary):
         """Summarize a Pod manifest."""
         pod = from_stored_json(PodManifest, body)
         needs = _needs_of(pod, pod.spec, pod.status)
-        return cls.model_construct(metadata=_used_metadata(pod.metadata), needs=needs, state=_state_of(pod))
+        return cls.model_construct(metadata=used_metadata(pod.metadata), needs=needs, state=_state_of(pod))
 
     @property
     def key(self) -> str:
@@ -178,7 +184,7 @@ class DaemonSetSummary(_Summary):
         """Summarize a DaemonSet manifest."""
         daemon_set = from_stored_json(DaemonSetManifest, body)
         needs = _needs_of(daemon_set, daemon_set.spec.template.spec, SchedulingStatus())
-        metadata, state = _used_metadata(daemon_set.metadata), _rollout_state_of(daemon_set)
+        metadata, state = used_metadata(daemon_set.metadata), _rollout_state_of(daemon_set)
         return cls.model_construct(metadata=metadata, needs=needs, state=state)
 
 
@@ -207,7 +213,8 @@ def _shared(needs: Needs) -> Needs:
     return needs
 
 
-def _used_metadata(metadata: ObjectMeta) -> ObjectMeta:
+def used_metadata(metadata: ObjectMeta) -> ObjectMeta:
+    """Return the part of the metadata that a summary keeps."""
     owner, annotations = metadata.controller_owner(), metadata.annotations
     used = {
         "annotations": {key: annotations[key][:_MAX_TEXT_LENGTH] for key in _USED_ANNOTATIONS if key in annotations},
@@ -242,6 +249,7 @@ def _state_of(pod: PodManifest) -> PodState:
         runs_to_completion=spec.restart_policy != "Always",
         ended_at=max(end_times, default=None) if pod.status.phase in _END_PHASES else None,
         pvc_names=tuple(pvc_names(pod.name, spec.volumes)),
+        resource_claims=_resource_claims(pod),
         template=_template_digest(spec),
         scheduled_at=(scheduled and scheduled.last_transition_time) or pod.metadata.creation_timestamp
         if spec.node_name
@@ -263,6 +271,14 @@ def _rollout_state_of(daemon_set: DaemonSetManifest) -> DaemonSetState:
         is_rolling=spec.update_strategy.type == "RollingUpdate",
         has_old_pods=status.updated_number_scheduled < status.current_number_scheduled,
         is_available=is_current and finished >= status.desired_number_scheduled,
+    )
+
+
+def _resource_claims(pod: PodManifest) -> tuple[tuple[str, str], ...]:
+    created = {entry.name: entry.resource_claim_name for entry in pod.status.resource_claim_statuses}
+    return tuple(
+        (entry.resource_claim_name or created.get(entry.name, ""), entry.resource_claim_template_name)
+        for entry in pod.spec.resource_claims
     )
 
 

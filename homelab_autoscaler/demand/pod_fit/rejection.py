@@ -16,6 +16,8 @@ class RejectionCause(Enum):
     TAINT = auto()
     TOO_SMALL = auto()
     MISSING_RESOURCE = auto()
+    DEVICE = auto()
+    ALLOCATED_DEVICE = auto()
     UNKNOWN_CAPACITY = auto()
     HOST_PORT = auto()
     ANTI_AFFINITY = auto()

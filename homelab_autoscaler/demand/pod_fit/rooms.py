@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Taint
 from homelab_api.quantity import valid_quantities
+from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.demand.pod_fit.fit import Room, why_unfit
 from homelab_autoscaler.demand.pod_fit.needs import to_amount
 from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME
-from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.expected_metadata import DEFAULT_LABELS, DEFAULT_PODS, permanent_taints
-from homelab_autoscaler.slot.remembered_node import RememberedNode
+from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE, RememberedNode
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -78,6 +79,8 @@ def expected_room(
         pods: The pods that are bound to the Node.
     """
     known = _known_node(slot, node)
+    if known is not None:
+        known = _with_awaited(known, slot, group, node)
     room = make_room(
         slot.spec.kubernetes_node_name,
         _expected_labels(slot, group, node, known),
@@ -101,11 +104,24 @@ def _known_node(slot: Node, node: CoreNode | None) -> RememberedNode | None:
     allocatable = {name: amount for name, amount in node.status.allocatable.items() if amount != "0"}
     known = RememberedNode(taints=node.spec.taints).sanitized()
     if record is not None:
-        allocatable = record.allocatable | allocatable
+        devices = {name: amount for name, amount in record.allocatable.items() if "/" in name}
+        allocatable = record.allocatable | allocatable | devices
+        known = replace(known, running_labels=record.running_labels)
         if record.uid != node.uid:
             known = record  # A new Node may have startup taints, and it may still lack the remembered keys.
     role_taints = [taint for taint in node.spec.taints if taint.key == names.TAINT_ROLE]
     return replace(known, allocatable=allocatable, taints=[*known.taints, *role_taints])
+
+
+def _with_awaited(known: RememberedNode, slot: Node, group: Group, node: CoreNode | None) -> RememberedNode:
+    """Add the template's devices and labels that a machine's first Node may still get."""
+    template, record = group.spec.template, RememberedNode.read(slot)
+    if template is None or (record is None and observed_power(node) is PowerState.ON):
+        return known
+    resources = (template.capacity | template.allocatable).items()
+    devices = {key: text for key, text in resources if "/" in key and (not record or RESOURCE + key in record.missing)}
+    labels = {key: value for key, value in template.labels.items() if record and LABEL + key in record.missing}
+    return replace(known, allocatable=devices | known.allocatable, running_labels=labels | known.running_labels)
 
 
 def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: RememberedNode | None) -> dict[str, str]:
@@ -121,6 +137,7 @@ def _expected_labels(slot: Node, group: Group, node: CoreNode | None, known: Rem
         **{f"beta.{key}": labels[key] for key in DEFAULT_LABELS},
         **labels,
         **(node.metadata.labels if node else {}),
+        **(known.running_labels if known else {}),
         **configured_metadata(slot, group).labels,
         names.LABEL_GROUP: group.name,
         names.LABEL_NAMESPACE: slot.namespace,

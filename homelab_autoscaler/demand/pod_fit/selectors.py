@@ -49,6 +49,7 @@ class Requirement(NamedTuple):
 
 Term: TypeAlias = tuple[Requirement, ...]
 """Requirements that must all be met."""
+EVERY_NODE: Final[tuple[Term, ...]] = ((),)
 
 
 class NodeRule(NamedTuple):

@@ -9,7 +9,7 @@ from homelab_api.meta import abbreviate
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_autoscaler.demand.pod_fit.needs import Needs
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.selectors import NODE_NAME, NodeRule, Requirement, Term, node_terms
+from homelab_autoscaler.demand.pod_fit.selectors import EVERY_NODE, NODE_NAME, NodeRule, Requirement, Term, node_terms
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -28,7 +28,6 @@ _ZONE_LABELS: Final = {  # Each label of a volume, and the label that a node may
     for domain in ("topology.kubernetes.io", "failure-domain.beta.kubernetes.io")
     for name in ("zone", "region")
 }
-_EVERY_NODE: Final[tuple[Term, ...]] = ((),)
 
 
 class Storage:
@@ -93,7 +92,7 @@ class Storage:
         reason = f'cannot use the volume of PersistentVolumeClaim "{claim.name}"'
         all_terms = (_affinity_terms(volume), *_zone_terms(volume))
         return Needs(
-            rules=tuple(_volume_rule(reason, terms) for terms in all_terms if terms != _EVERY_NODE),
+            rules=tuple(_volume_rule(reason, terms) for terms in all_terms if terms != EVERY_NODE),
             unmodelled=next((name for name, is_used in constraints.items() if is_used), ""),
         )
 
@@ -102,7 +101,7 @@ class Storage:
         terms: list[Term] = []
         if storage_class.provisioner != _NO_PROVISIONER:
             if not storage_class.allowed_topologies:
-                return _EVERY_NODE
+                return EVERY_NODE
             terms = [
                 tuple(Requirement(entry.key, "In", tuple(entry.values)) for entry in term.match_label_expressions)
                 for term in storage_class.allowed_topologies
@@ -127,7 +126,7 @@ def _size(resources: Mapping[str, str]) -> Decimal:
 
 
 def _affinity_terms(volume: PersistentVolume) -> tuple[Term, ...]:
-    return node_terms(volume.node_terms) if volume.node_terms else _EVERY_NODE
+    return node_terms(volume.node_terms) if volume.node_terms else EVERY_NODE
 
 
 def _zone_terms(volume: PersistentVolume) -> Iterable[tuple[Term, ...]]:

@@ -11,8 +11,7 @@ from __future__ import annotations
 
 import zlib
 from dataclasses import replace
-from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
@@ -20,6 +19,7 @@ from homelab_api.control_plane import is_control_plane
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
+from homelab_autoscaler.lifecycle.node.features import with_features
 from homelab_autoscaler.lifecycle.node.identity import reported_identity
 from homelab_autoscaler.runtime import patch_metadata
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
@@ -32,7 +32,7 @@ from homelab_autoscaler.slot.remembered_node import (
 )
 
 if TYPE_CHECKING:
-    from datetime import datetime
+    from collections.abc import Set as AbstractSet
 
     from homelab_api.core import CoreNode, Taint
     from homelab_api.meta import Condition, JsonObject
@@ -40,9 +40,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, EventRecorder
-
-_DEVICE_PLUGIN_WAIT: Final = timedelta(minutes=5)
-"""How long after a Node became Ready a device plugin may need to advertise a resource such as a GPU."""
 
 
 def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
@@ -92,15 +89,19 @@ def mark_pool_member(removal_writer: NodeWriter, snapshot: SlotSnapshot, own_nod
     return None if patched is node else patched
 
 
-def remember_node(client: Client, recorder: EventRecorder, snapshot: SlotSnapshot) -> None:
+def remember_node(
+    client: Client, recorder: EventRecorder, snapshot: SlotSnapshot, drivers: AbstractSet[str] | None = None
+) -> None:
     """Update the slot's record from its Node, if that changes the record. An unreadable record is discarded.
+
+    `drivers` are the DRA drivers that publish devices of the Node, or None if that is not known.
 
     Raises:
         ConflictError: The slot has changed since it was read.
     """
     slot = snapshot.slot
     old = RememberedNode.read(slot)
-    new = _updated_record(snapshot, old)
+    new = _updated_record(snapshot, old, drivers)
     stored, value = slot.metadata.annotations.get(RememberedNode.annotation), new.serialize() if new else None
     if value == stored:
         return
@@ -120,14 +121,6 @@ def remember_node(client: Client, recorder: EventRecorder, snapshot: SlotSnapsho
         recorder.event(slot, "Warning", events.NODE_METADATA_NOT_RESTORED, message)
 
 
-def resources_settled_at(node: CoreNode) -> datetime | None:
-    """Return the time from which a resource that the Node lacks is really gone. None while it is not in service."""
-    ready = node.condition("Ready")
-    if ready is None or ready.status != "True" or ready.last_transition_time is None or node.spec.unschedulable:
-        return None
-    return ready.last_transition_time + _DEVICE_PLUGIN_WAIT
-
-
 def dropped_keys_condition(slot: Node) -> Condition | None:
     """Return a condition if some of the Node's keys did not fit into the record."""
     record = RememberedNode.read(slot)
@@ -141,7 +134,9 @@ def dropped_keys_condition(slot: Node) -> Condition | None:
     return new_condition(SlotCondition.NODE_METADATA_DROPPED, True, "RecordTooLarge", message)
 
 
-def _updated_record(snapshot: SlotSnapshot, old: RememberedNode | None) -> RememberedNode | None:
+def _updated_record(
+    snapshot: SlotSnapshot, old: RememberedNode | None, drivers: AbstractSet[str] | None
+) -> RememberedNode | None:
     """Return the record that the slot should have now."""
     node = slot_node(snapshot)
     if node is None or restore_patch(snapshot):
@@ -150,12 +145,12 @@ def _updated_record(snapshot: SlotSnapshot, old: RememberedNode | None) -> Remem
     if old is None or not _is_same_machine(old, node):
         # The first Node is recorded even if it is not Ready, because the next boot may delete it.
         is_replacement = old is None or (is_ready and not snapshot.identity.maybe_wrong_message)
-        return _record_of(snapshot, node, RememberedNode()) if is_replacement else old
+        return _record_of(snapshot, node, None, drivers) if is_replacement else old
     if node.uid == old.uid:
-        return _record_of(snapshot, node, old)
+        return _record_of(snapshot, node, old, drivers)
     if not is_ready and not _was_restored(node):
         return old
-    new = _record_of(snapshot, node, RememberedNode(allocatable=old.allocatable))
+    new = _record_of(snapshot, node, old, drivers)
     if is_ready:
         return new
     # A Node that has never been Ready may have startup taints that no Group lists, so take no new taints from it.
@@ -164,19 +159,17 @@ def _updated_record(snapshot: SlotSnapshot, old: RememberedNode | None) -> Remem
     return replace(new, uid=old.uid, taints=taints)
 
 
-def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode) -> RememberedNode:
-    """Build the record of a Node. `previous` is what is already known about it."""
+def _record_of(
+    snapshot: SlotSnapshot, node: CoreNode, old: RememberedNode | None, drivers: AbstractSet[str] | None
+) -> RememberedNode:
+    """Build the record of a Node. `old` is the last record of the same machine, which may be of an earlier Node."""
+    previous = old if old is not None and old.uid == node.uid else RememberedNode()
     labels, annotations = node.metadata.labels, dict(node.metadata.annotations)
     if names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR in annotations:
         annotations.pop(names.ANNOTATION_SCALE_DOWN_DISABLED, None)
     # A taint stays on the Node when it is removed from the spec. It must not be mistaken for a user's taint then.
     spec_taints = configured_metadata(snapshot.slot, snapshot.group).taints
     from_spec = set(map(_checksum, node.spec.taints)) & {*map(_checksum, spec_taints), *previous.spec_taint_checksums}
-
-    settled_at = resources_settled_at(node)
-    allocatable = {name: amount for name, amount in node.status.allocatable.items() if amount != "0"}
-    if settled_at is None or snapshot.now < settled_at:
-        allocatable = previous.allocatable | allocatable
 
     # Some controllers keep a heartbeat in an annotation. Copying each beat would keep an idle operator writing, so
     # repeated changes are only recorded once the Node is not Ready, which is before it is deleted.
@@ -196,14 +189,14 @@ def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode)
         machine_id=identity.machine_id,
         architecture=labels.get(names.LABEL_ARCH, ""),
         operating_system=labels.get(names.LABEL_OS, ""),
-        allocatable=allocatable,
         labels=labels,
         taints=node.spec.taints,
         annotations=annotations,
         spec_taint_checksums=sorted(from_spec),
         changing_annotations=sorted(changing),
     )
-    return _without_spec_keys(record.sanitized(), snapshot, node, from_spec).bounded()
+    record = _without_spec_keys(record.sanitized(), snapshot, node, from_spec)
+    return with_features(record, old, snapshot, node, drivers).bounded()
 
 
 def _without_spec_keys(

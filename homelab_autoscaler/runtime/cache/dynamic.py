@@ -57,7 +57,7 @@ class DynamicWatch(Generic[T]):
         self._stop = stop
         self._on_change = on_change
         # The kind can have thousands of large objects, such as pods, so they must be listed in pages.
-        options = replace(options or ReflectorOptions(), consistent_first_list=True)
+        options = replace(options or ReflectorOptions(), consistent_first_list=True, may_be_unavailable=True)
         self.informer = Informer(kind, source, clock, options=options, on_error=self._fail)
         if transform is not None:
             self.informer.set_transform(transform)

@@ -34,6 +34,7 @@ from homelab_autoscaler.runtime.errors import (
     GoneError,
     InternalServerError,
     InvalidError,
+    KindNotServedError,
     ServerTimeoutError,
     StallError,
     TooManyRequestsError,
@@ -101,6 +102,7 @@ class ReflectorOptions:
         page_size: Objects per page of a normal list.
         consistent_first_list: Make the first normal list a consistent read. This costs the API server more, but it
             then sends pages. From its watch cache, it would send all objects in one response.
+        may_be_unavailable: Do not log that the kind is denied or not served, because the owner reports that.
     """
 
     watch_timeout: float = 300.0
@@ -108,6 +110,7 @@ class ReflectorOptions:
     streaming_list: bool = True
     page_size: int = PAGE_SIZE
     consistent_first_list: bool = False
+    may_be_unavailable: bool = False
 
 
 class _ShortWatchError(Exception):
@@ -207,12 +210,17 @@ class Reflector:
         if isinstance(error, GoneError) and not self._version_unusable:
             # Without bookmarks, the version of a rarely changed kind expires. This is normal and only needs a relist.
             _log.debug("resourceVersion expired, relisting", resource=self.resource.group_resource, error=str(error))
+        elif self._is_expected(error):
+            _log.debug("kind is unavailable", resource=self.resource.group_resource, error=str(error))
         elif isinstance(error, ApiError | _ShortWatchError):
             _log.warning("list or watch failed", resource=self.resource.group_resource, error=str(error))
         else:
             _log.error("unexpected error in list or watch", resource=self.resource.group_resource, exc_info=error)
         if self._on_error is not None:
             self._on_error(error)
+
+    def _is_expected(self, error: Exception) -> bool:
+        return self._options.may_be_unavailable and isinstance(error, KindNotServedError | ForbiddenError)
 
     def _list_and_watch(self, stop: StopSignal) -> None:
         has_listed = self._use_streaming_list and self._try_streaming_list(stop)
@@ -229,7 +237,7 @@ class Reflector:
         except (BadRequestError, InvalidError, ForbiddenError) as error:
             # This is how older servers and some proxies reject a streaming list, so do not try again.
             self._use_streaming_list = False
-            _log.info(
+            (_log.debug if self._is_expected(error) else _log.info)(
                 "streaming list not supported, using a normal list",
                 resource=self.resource.group_resource,
                 error=str(error),

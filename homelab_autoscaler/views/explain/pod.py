@@ -32,6 +32,8 @@ _FIXES: Final = {
     RejectionCause.TAINT: "Add a toleration to the pod",
     RejectionCause.TOO_SMALL: "Lower the requests of the pod, or correct spec.nodeCapacity of the slot",
     RejectionCause.MISSING_RESOURCE: "If the machine has this resource, add it to spec.nodeCapacity of the slot",
+    RejectionCause.DEVICE: "If the machine has such a device, claim the machine until its DRA driver has started",
+    RejectionCause.ALLOCATED_DEVICE: "Give the pod a ResourceClaim of its own",
     RejectionCause.HOST_PORT: "Change or remove the pod's hostPort",
     RejectionCause.ANTI_AFFINITY: (
         "Add a machine, run fewer replicas, or make the anti-affinity of this pod or the other pod preferred"

@@ -298,7 +298,8 @@ def test_template_keeps_gpu_through_a_short_boot_and_forgets_a_removed_one(clust
     assert [node.status.allocatable[name].string for name in (GPU, "ephemeral-storage")] == ["1", "100Gi"]
     assert [taint.key for taint in node.spec.taints] == [TAINT["key"]]
     cluster.claim_and_wait_until_ready()  # The simulated machine has no device plugin.
-    power_cycle(cluster)
-    assert GPU in template().status.allocatable
-    cluster.run(360)
+    for _ in range(3):
+        power_cycle(cluster)
+        assert GPU in template().status.allocatable
+        cluster.run(610)
     assert GPU not in template().status.allocatable

@@ -17,6 +17,7 @@ from homelab_api.spotschedules import v1alpha1 as spotschedules
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.demand.cluster import WORKLOAD_KINDS
+from homelab_autoscaler.demand.pod_fit.device_summaries import DEVICE_KINDS
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.runtime import ApiError, Client, ConflictError, KindNotServedError, Request
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
@@ -181,7 +182,10 @@ class FakeWatch(FakeInformer):
         for event in self.changes(self._store):
             self._on_change(event.new if isinstance(event, UpdateEvent) else event.object)
         crds = self._store.collection("apiextensions.k8s.io/customresourcedefinitions")
-        if self.kind not in WORKLOAD_KINDS and crds.get(("", self.kind.resource.group_resource)) is None:
+        if (
+            self.kind not in (*WORKLOAD_KINDS, *DEVICE_KINDS)
+            and crds.get(("", self.kind.resource.group_resource)) is None
+        ):
             self.fail(KindNotServedError("the server could not find the requested resource", status=404))
 
     def fail(self, error: Exception) -> None:

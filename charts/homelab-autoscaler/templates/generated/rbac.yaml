@@ -245,6 +245,16 @@ rules:
     verbs:
       - list
       - watch
+  - apiGroups:
+      - resource.k8s.io
+    resources:
+      - deviceclasses
+      - resourceclaims
+      - resourceclaimtemplates
+      - resourceslices
+    verbs:
+      - list
+      - watch
 {{- end }}
 {{- if .Values.rbac.create }}
 ---

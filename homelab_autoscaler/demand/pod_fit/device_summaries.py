@@ -1,0 +1,151 @@
+"""Summaries of the kinds of Dynamic Resource Allocation (DRA) that are small enough to cache. They are read-only."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self, final
+
+from homelab_api.core.devices import DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice
+from homelab_api.partial import from_stored_json
+from homelab_autoscaler.demand.pod_fit.driver_names import Drivers, common_drivers, selected_drivers
+from homelab_autoscaler.demand.pod_fit.pods import Summary, used_metadata
+from homelab_autoscaler.demand.pod_fit.selectors import EVERY_NODE, Term, node_terms
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.core.devices import DeviceSelector, ResourceClaimSpec
+    from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
+
+
+class DeviceOption(NamedTuple):
+    """One way to satisfy a request: a DeviceClass, and the drivers that the request's own selectors allow."""
+
+    class_name: str
+    drivers: Drivers
+
+
+@final
+class SliceSummary(Summary):
+    """A ResourceSlice. `driver` is "" if it has no devices. `shared_with` is for devices that are not on one node."""
+
+    resource: ClassVar[ResourceInfo] = ResourceSlice.resource
+
+    driver: str = ""
+    node_name: str = ""
+    shared_with: tuple[Term, ...] = ()
+
+    @classmethod
+    def manifest_model(cls) -> type[KubeObject]:
+        """Return the model of the JSON that `from_json` reads."""
+        return ResourceSlice
+
+    @classmethod
+    def from_json(cls, body: JsonObject) -> Self:
+        """Summarize a manifest."""
+        obj = from_stored_json(ResourceSlice, body)
+        spec = obj.spec
+        selected = node_terms(spec.node_selector.node_selector_terms) if spec.node_selector else ()
+        return cls.model_construct(
+            metadata=used_metadata(obj.metadata),
+            driver=spec.driver if spec.devices else "",
+            node_name=spec.node_name,
+            shared_with=EVERY_NODE if spec.all_nodes or spec.per_device_node_selection else selected,
+        )
+
+
+@final
+class DeviceClassSummary(Summary):
+    """A DeviceClass. A selector that cannot be read allows every driver."""
+
+    resource: ClassVar[ResourceInfo] = DeviceClass.resource
+
+    drivers: Drivers = None
+
+    @classmethod
+    def manifest_model(cls) -> type[KubeObject]:
+        """Return the model of the JSON that `from_json` reads."""
+        return DeviceClass
+
+    @classmethod
+    def from_json(cls, body: JsonObject) -> Self:
+        """Summarize a manifest."""
+        obj = from_stored_json(DeviceClass, body)
+        return cls.model_construct(metadata=used_metadata(obj.metadata), drivers=_drivers_of(obj.spec.selectors))
+
+
+class DeviceRequests(Summary):
+    """What a ResourceClaim or its template requests.
+
+    Attributes:
+        requests: The options of each request. None if the object cannot be read completely.
+        allocated_on: The nodes that can use the allocated devices. None if there is no allocation.
+    """
+
+    requests: tuple[tuple[DeviceOption, ...], ...] | None = None
+    allocated_on: tuple[Term, ...] | None = None
+
+
+@final
+class ResourceClaimSummary(DeviceRequests):
+    """A ResourceClaim."""
+
+    resource: ClassVar[ResourceInfo] = ResourceClaim.resource
+
+    @classmethod
+    def manifest_model(cls) -> type[KubeObject]:
+        """Return the model of the JSON that `from_json` reads."""
+        return ResourceClaim
+
+    @classmethod
+    def from_json(cls, body: JsonObject) -> Self:
+        """Summarize a manifest."""
+        obj = from_stored_json(ResourceClaim, body)
+        allocated_on = None
+        if (allocation := obj.status.allocation) is not None:
+            selector = allocation.node_selector
+            allocated_on = node_terms(selector.node_selector_terms) if selector else EVERY_NODE
+        requests = _requests_of(obj, obj.spec)
+        return cls.model_construct(metadata=used_metadata(obj.metadata), requests=requests, allocated_on=allocated_on)
+
+
+@final
+class ClaimTemplateSummary(DeviceRequests):
+    """A ResourceClaimTemplate."""
+
+    resource: ClassVar[ResourceInfo] = ResourceClaimTemplate.resource
+
+    @classmethod
+    def manifest_model(cls) -> type[KubeObject]:
+        """Return the model of the JSON that `from_json` reads."""
+        return ResourceClaimTemplate
+
+    @classmethod
+    def from_json(cls, body: JsonObject) -> Self:
+        """Summarize a manifest."""
+        obj = from_stored_json(ResourceClaimTemplate, body)
+        return cls.model_construct(metadata=used_metadata(obj.metadata), requests=_requests_of(obj, obj.spec.spec))
+
+
+DEVICE_KINDS: Final[tuple[type[KubeObject], ...]] = (
+    SliceSummary,
+    DeviceClassSummary,
+    ResourceClaimSummary,
+    ClaimTemplateSummary,
+)
+"""The kinds that a cluster may not serve, or that RBAC may deny. They are used only if all can be read."""
+
+
+def _requests_of(obj: KubeObject, spec: ResourceClaimSpec) -> tuple[tuple[DeviceOption, ...], ...] | None:
+    if obj.unreadable_reason:
+        return None
+    alternatives = (
+        [request.exactly] if request.exactly else request.first_available for request in spec.devices.requests
+    )
+    return tuple(
+        tuple(DeviceOption(option.device_class_name, _drivers_of(option.selectors)) for option in options)
+        for options in alternatives
+    )
+
+
+def _drivers_of(selectors: Iterable[DeviceSelector]) -> Drivers:
+    return common_drivers(selected_drivers(selector.cel.expression) for selector in selectors)

@@ -1,0 +1,75 @@
+"""A ready machine counts as upcoming while it waits for its devices or labels. See docs/design/wake-on-demand.md."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, NamedTuple
+
+from homelab_api.meta import format_time
+from homelab_autoscaler.demand.pod_fit.rejection import RejectionCause
+from homelab_autoscaler.slot.remembered_node import (
+    DRIVER,
+    FEATURE_WAIT,
+    FIRST_DRIVER,
+    LABEL,
+    RESOURCE,
+    RememberedNode,
+    describe_keys,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.demand.pod_fit.needs import Needs
+    from homelab_autoscaler.settings import Settings
+
+
+class FeatureWait(NamedTuple):
+    """What a ready machine waits for, as a clause, and the latest end of the wait."""
+
+    message: str
+    until: datetime
+
+
+def find_feature_wait(view: ClusterView, slot: Node, now: datetime) -> FeatureWait | None:
+    """Return the machine's wait, or None.
+
+    A feature that was missing in the last boot too, or that the machine never had, may never appear. The machine waits
+    for it only while a pending pod needs it.
+    """
+    record = RememberedNode.read(slot)
+    if record is None or record.waiting_since is None or not record.missing:
+        return None
+    until = record.waiting_since + FEATURE_WAIT
+    if not record.waiting_since <= now < until:
+        return None
+    pending = (pod for pod in view.pods_on("") if pod.state.unschedulable_since and not pod.deleting)
+    is_expected = any(record.missing.get(key) == 0 for key in record.features)
+    if not is_expected and not any(_needs_any(view.needs_of(pod), record.missing) for pod in pending):
+        return None
+    keys = [key for key in record.missing if key != FIRST_DRIVER]
+    missing = describe_keys(keys, len(keys)) or "a DRA driver"
+    return FeatureWait(f"node {record.name} is ready, but waits for {missing} until {format_time(until)}", until)
+
+
+def settled_at(view: ClusterView, claim: NodeClaim, settings: Settings, now: datetime) -> datetime | None:
+    """Return when the scheduler has had enough time to use the claim's machine, or None if it is not ready yet."""
+    slot = view.slot_of(claim)
+    if slot is None or claim.status.ready_at is None:
+        return None
+    record, wait = RememberedNode.read(slot), find_feature_wait(view, slot, now)
+    arrived_at = record.arrived_at if record and record.arrived_at and record.arrived_at <= now else None
+    start = max(claim.status.ready_at, arrived_at or claim.status.ready_at)
+    return max(start + timedelta(seconds=settings.wake_settle_time), wait.until if wait else start)
+
+
+def _needs_any(needs: Needs, features: Collection[str]) -> bool:
+    if any(RESOURCE + name in features for name, _ in needs.requests):
+        return True
+    if any(LABEL + entry.key in features for rule in needs.rules for term in rule.terms for entry in term):
+        return True
+    needs_driver = any(rule.rejection.cause is RejectionCause.DEVICE for rule in needs.rules)
+    return needs_driver and any(key.startswith(DRIVER) for key in features)
