@@ -23,6 +23,7 @@ from homelab_autoscaler.demand.pod_fit.device_summaries import (
 )
 from homelab_autoscaler.demand.pod_fit.devices import Devices
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.volumes import Storage
 from homelab_autoscaler.lifecycle.snapshot_readers import (
     group_of_slot,
@@ -38,6 +39,7 @@ from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
+    from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.runtime import Client
 
@@ -95,6 +97,10 @@ class ClusterView:
         """Return the needs of a pending pod, including those of its volumes and, if they can be read, its devices."""
         needs = self.storage.needs_of(pod)
         return self.devices.add_needs(pod, needs) if SliceSummary in self.objects else needs
+
+    def rooms_of(self, nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict[str, Room]:
+        """Return the current room of each node, with its DRA drivers. Compare it with `needs_of`."""
+        return {name: self.devices.with_drivers(room) for name, room in current_rooms(nodes, pods).items()}
 
     def slots_of(self, group: Group) -> Sequence[Node]:
         """Return the slots of a pool."""

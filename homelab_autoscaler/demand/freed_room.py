@@ -12,7 +12,6 @@ from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.demand.pod_fit.fit import why_full, why_unfit
 from homelab_autoscaler.demand.pod_fit.index import RoomIndex, members
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
-from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.phase import observed_power
 
@@ -90,8 +89,8 @@ class FreedRoom:
         """Yield each pod that gets some of the room, with its node."""
         all_nodes, pods = self._view.all(CoreNode), self._view.all(PodSummary)
         nodes = [node for node in all_nodes if node.name in self._leaving]
-        before = current_rooms(nodes, pods)
-        after = list(current_rooms(nodes, (pod for pod in pods if pod.uid not in self.deadlines)).values())
+        before = self._view.rooms_of(nodes, pods)
+        after = list(self._view.rooms_of(nodes, (pod for pod in pods if pod.uid not in self.deadlines)).values())
         index, topology = RoomIndex(after), Topology(all_nodes, pods)
         unclaimed = {name: list(leaving) for name, leaving in self._leaving.items()}
         placed, gone = [entry.pod for entry in pending], [pod for pod in pods if pod.uid in self.deadlines]

@@ -24,7 +24,6 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
-from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import is_lasting, is_workload
 from homelab_autoscaler.lifecycle import power_on
@@ -338,7 +337,7 @@ def _waiting_pods(
     node, until = view.node_of(candidate.slot), settled_at(view, candidate.claim, settings, now) or now
     if node is None:
         return
-    room = current_rooms([node], view.pods_on(node.name))[node.name]
+    room = view.rooms_of([node], view.pods_on(node.name))[node.name]
     for pod in view.pods_on(""):
         if (
             not pod.state.unschedulable_since
@@ -347,7 +346,7 @@ def _waiting_pods(
             or is_ignored(pod, candidate.group)
         ):
             continue
-        if pod.state.nominated_node == node.name or (now < until and not why_unfit(view.storage.needs_of(pod), room)):
+        if pod.state.nominated_node == node.name or (now < until and not why_unfit(view.needs_of(pod), room)):
             yield f"pending pod {pod.key} may be about to use it", until
 
 

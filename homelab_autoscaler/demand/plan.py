@@ -38,7 +38,7 @@ from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
-from homelab_autoscaler.demand.pod_fit.rooms import current_rooms, expected_room
+from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
@@ -356,8 +356,8 @@ class WakePlanner:
     @cached_property
     def _other_rooms(self) -> list[Room]:
         own = {slot.spec.kubernetes_node_name for slot in self._slots}
-        rooms = current_rooms((node for node in self._view.all(CoreNode) if node.name not in own), ())
-        return [self._view.devices.with_drivers(room) for room in rooms.values()]
+        nodes = (node for node in self._view.all(CoreNode) if node.name not in own)
+        return list(self._view.rooms_of(nodes, ()).values())
 
     @cached_property
     def _machines(self) -> list[MachineOption]:

@@ -17,7 +17,9 @@ from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, MergePatch
 from homelab_autoscaler.slot.remembered_node import RememberedNode
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff, WakeOutcome
+from kube_sandbox.kubelet.runtime import STOP_SECONDS
 
+pytestmark = pytest.mark.requirement("NODEMETA-20")
 SCHEDULABLE = "kubevirt.io/schedulable"
 PCI = "feature.node.kubernetes.io/pci-10de.present"
 GPU_CONTAINERS = [{"name": "c", "image": "app", "resources": {"limits": {GPU: "1"}}}]
@@ -280,6 +282,19 @@ def test_unknown_machine_is_tried_next_and_waits_for_its_first_driver(cluster):
     cluster.run(550)
     assert (requested(cluster), RememberedNode.read(cluster.slot("a")).missing) == ([], {})
     assert explain(cluster).machines["a"].message == f"has no devices of DRA driver {GPU_DRIVER}"
+
+
+@pytest.mark.exhaustive
+def test_restarted_pod_waits_for_the_device_of_its_predecessor(cluster):
+    add_dra_pool(cluster)
+    create_pending_pod(cluster.client, "old", metadata={"annotations": {STOP_SECONDS: "20"}}, **uses(template="gpu"))
+    wait_until_ready(cluster)
+    create_dra_objects(cluster, resource_slice("c", nodeName="node-c"))
+    cluster.run(70)
+    cluster.client.delete(Pod, "old", NAMESPACE)
+    create_pending_pod(cluster.client, "new", cpu="4", **uses(template="gpu"))
+    cluster.run(40)
+    assert (requested(cluster), cluster.get(Pod, "new").status.phase) == (["c"], "Running")
 
 
 @pytest.mark.exhaustive

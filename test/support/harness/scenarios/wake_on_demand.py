@@ -7,11 +7,14 @@ from typing import TYPE_CHECKING, Final
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
 from harness.scenarios.lifecycle import Scenario, boot
-from homelab_api.core import Pod
+from homelab_api.core import CoreNode, Pod
+from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
+
+_SCHEDULABLE: Final = {"kubevirt.io/schedulable": "true"}
 
 
 def wake_for_wrong_guess(pool: VirtualPool, machine: str) -> None:
@@ -33,7 +36,29 @@ def request_during_shutdown(pool: VirtualPool, machine: str) -> None:
     assert not WakeBackoff.read(pool.slot(machine)).active(pool.clock.now())
 
 
+def wait_for_late_label(pool: VirtualPool, machine: str) -> None:
+    """A pod wakes the machine for a label that is not restored, and that appears only after the idle timeout."""
+
+    def set_label() -> None:
+        pool.client.patch(CoreNode, f"node-{machine}", None, MergePatch({"metadata": {"labels": _SCHEDULABLE}}))
+
+    set_label()
+    pool.settle()
+    pool.delete_claim(pool.claims()[0], "DeletedByHand")
+    pool.until("the Node is deleted", lambda: pool.node(f"node-{machine}") is None)
+    create_pending_pod(pool.client, "vm", pool.namespace, nodeSelector=_SCHEDULABLE)
+    pool.until("the boot", lambda: any(claim.wants_machine and claim.phase == "ready" for claim in pool.claims()))
+    pool.pass_time(90)
+    set_label()
+    pool.until("the pod runs", lambda: pool.client.get(Pod, "vm", pool.namespace).status.phase == "Running", limit=120)
+    pool.settle()
+    pool.client.delete(Pod, "vm", pool.namespace, grace_period=0)
+    pool.until("the release", lambda: not any(claim.wants_machine for claim in pool.claims()))
+    assert not WakeBackoff.read(pool.slot(machine)).backoffs
+
+
 WAKE_SCENARIOS: Final = (
+    Scenario(wait_for_late_label, before=boot, group={"wakeOnDemand": {"idleTimeout": "1m"}}, virtual_only=True),
     Scenario(
         request_during_shutdown,
         before=boot,

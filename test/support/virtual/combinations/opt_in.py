@@ -17,6 +17,7 @@ from kube_sandbox.controllers.replicas import REPLICA_SETS
 from kube_sandbox.kubelet.runtime import RUN_SECONDS, STOP_SECONDS
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.combinations.homelab import Homelab
+from virtual.devices import GPU, report_gpus
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
@@ -87,6 +88,14 @@ class OptInHomelab(Homelab):
         self.cluster.annotate(old, {STOP_SECONDS: "20"})
         self.cluster.client.delete(Pod, old.name, NAMESPACE)
         return f"{old.name} terminates, and {self._create_pod()} is created"
+
+    def toggle_gpu(self, machine: Machine) -> str:
+        """Start or stop a device plugin. It does not start by itself in later boots."""
+        if not self.takes_pods(machine.name):
+            return ""
+        count = int(self.cluster.node(machine.name).status.allocatable.get(GPU) != "1")
+        report_gpus(self.cluster, machine.name, count)
+        return f"its device plugin reports {count} GPUs"
 
     def _create_pod(self, **spec: object) -> str:
         name = f"pod-{next(self._numbers)}"
@@ -198,6 +207,7 @@ OPT_IN_FEATURES: Final[dict[str, tuple[Callable[[OptInHomelab, Machine], str], .
         OptInHomelab.claim_woken_machine,
         OptInHomelab.create_unschedulable_pod,
         OptInHomelab.restart_pod,
+        *(OptInHomelab.toggle_gpu,) * 2,
         *(OptInHomelab.request_during_shutdown,) * 2,
         *(OptInHomelab.create_pod, OptInHomelab.create_pinned_pod) * 2,
         *(OptInHomelab.create_finishing_pod, OptInHomelab.create_replica_set) * 2,
