@@ -181,6 +181,55 @@ spec:
             summary: Machine {{ $labels.slot }} was powered off by the operator
             description: This is not a problem. The alert exists to inhibit other alerts for node {{ $labels.node }}.
             runbook_url: docs/guides/monitoring.md#poweredoff
+        # The next three alerts outlast their cause by 10 minutes. The alert that they inhibit is firing already, so a
+        # short failure on a node that is on would otherwise be reported at once.
+        - alert: HomelabAutoscalerPoweredOffPod
+          expr: |
+            max by (namespace, pod) (max_over_time((
+              kube_pod_info{created_by_kind=~"DaemonSet|Node"} and on (node) homelab_autoscaler_node_powered_off
+            )[10m:1m]))
+          labels: {severity: none}
+          annotations:
+            summary: Pod {{ $labels.pod }} belongs to a machine that the operator powered off
+            description: This is not a problem. The alert exists to inhibit other alerts for this pod.
+            runbook_url: docs/guides/monitoring.md#poweredoffpod
+        # A pod on a Node that is off counts as unavailable if it tolerates the Node's taints, or else as misscheduled.
+        - alert: HomelabAutoscalerPoweredOffDaemonSet
+          expr: |
+            max_over_time((
+              max by (namespace, daemonset) (
+                kube_daemonset_status_desired_number_scheduled - kube_daemonset_status_number_available
+                + kube_daemonset_status_number_misscheduled
+                and kube_daemonset_status_updated_number_scheduled == kube_daemonset_status_desired_number_scheduled
+              )
+              == count by (namespace, daemonset) (max by (namespace, daemonset, node) (label_replace(
+                kube_pod_info{created_by_kind="DaemonSet"} and on (node) homelab_autoscaler_node_powered_off
+                unless on (namespace, pod) kube_pod_status_ready{condition="true"} == 1,
+                "daemonset", "$1", "created_by_name", "(.+)"
+              )))
+            )[10m:1m])
+          labels: {severity: none}
+          annotations:
+            summary: DaemonSet {{ $labels.daemonset }} is healthy except on machines that the operator powered off
+            description: This is not a problem. The alert exists to inhibit other alerts for this DaemonSet.
+            runbook_url: docs/guides/monitoring.md#poweredoffdaemonset
+        - alert: HomelabAutoscalerPoweredOffTargets
+          expr: |
+            max_over_time((
+              count by (job, namespace, service) (up == 0)
+              unless count by (job, namespace, service) (
+                up == 0
+                unless on (node) homelab_autoscaler_node_powered_off
+                unless on (namespace, pod) (
+                  kube_pod_info{created_by_kind=~"DaemonSet|Node"} and on (node) homelab_autoscaler_node_powered_off
+                )
+              )
+            )[10m:1m])
+          labels: {severity: none}
+          annotations:
+            summary: The targets of job {{ $labels.job }} are down only on machines that the operator powered off
+            description: This is not a problem. The alert exists to inhibit TargetDown for this job.
+            runbook_url: docs/guides/monitoring.md#poweredofftargets
         - alert: HomelabAutoscalerAgentNotReady
           expr: max by (node) (homelab_autoscaler_node_agent_not_ready) == 1
           for: 5m

@@ -13,6 +13,16 @@ from homelab_autoscaler.monitoring.catalog import list_metrics
 
 TARGET_LABELS = {"job", "instance", "namespace", "pod"}
 SERIES = {name: {*labels, *TARGET_LABELS} for metric in list_metrics() for name, labels in metric.series.items()}
+CLUSTER_SERIES = {
+    "up": {"node", "service"},
+    "kube_pod_info": {"node", "created_by_kind", "created_by_name"},
+    "kube_pod_status_ready": {"condition"},
+    **{
+        f"kube_daemonset_status_{name}": {"daemonset"}
+        for name in ("desired_number_scheduled", "updated_number_scheduled", "number_available", "number_misscheduled")
+    },
+}
+SERIES |= {name: labels | TARGET_LABELS for name, labels in CLUSTER_SERIES.items()}
 LABEL_VALUES = {"condition": {*SlotCondition, *GroupCondition}, "phase": set(SlotPhase), "call": set(Call)}
 
 
@@ -23,7 +33,8 @@ def labels_of(node):
             assert node.name in SERIES
             for matcher in node.matchers.matchers:
                 assert matcher.name in SERIES[node.name]
-                assert matcher.name not in LABEL_VALUES or set(matcher.value.split("|")) <= LABEL_VALUES[matcher.name]
+                if matcher.name in LABEL_VALUES and node.name not in CLUSTER_SERIES:
+                    assert set(matcher.value.split("|")) <= LABEL_VALUES[matcher.name]
             return SERIES[node.name]
         case promql.AggregateExpr() if str(node.op) == "topk":
             parts = [node.expr]
@@ -35,6 +46,11 @@ def labels_of(node):
             parts = [node.vector_selector]
         case promql.BinaryExpr():
             parts = [node.lhs, node.rhs]
+        case promql.ParenExpr() | promql.SubqueryExpr():
+            parts = [node.expr]
+        case promql.Call() if node.func.name == "label_replace":
+            assert node.args[3].val in labels_of(node.args[0])
+            return labels_of(node.args[0]) | {node.args[1].val}
         case promql.Call():
             parts = node.args
         case _:

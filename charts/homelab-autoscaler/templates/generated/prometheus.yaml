@@ -231,6 +231,55 @@ spec:
           expr: 'max by (group, slot, node) (max_over_time(homelab_autoscaler_node_powered_off[5m])) == 1'
           labels:
             severity: none
+        - alert: HomelabAutoscalerPoweredOffPod
+          annotations:
+            description: 'This is not a problem. The alert exists to inhibit other alerts for this pod.'
+            runbook_url: 'docs/guides/monitoring.md#poweredoffpod'
+            summary: 'Pod {{ "{{" }} $labels.pod }} belongs to a machine that the operator powered off'
+          expr: |
+            max by (namespace, pod) (max_over_time((
+              kube_pod_info{created_by_kind=~"DaemonSet|Node"} and on (node) homelab_autoscaler_node_powered_off
+            )[10m:1m]))
+          labels:
+            severity: none
+        - alert: HomelabAutoscalerPoweredOffDaemonSet
+          annotations:
+            description: 'This is not a problem. The alert exists to inhibit other alerts for this DaemonSet.'
+            runbook_url: 'docs/guides/monitoring.md#poweredoffdaemonset'
+            summary: 'DaemonSet {{ "{{" }} $labels.daemonset }} is healthy except on machines that the operator powered off'
+          expr: |
+            max_over_time((
+              max by (namespace, daemonset) (
+                kube_daemonset_status_desired_number_scheduled - kube_daemonset_status_number_available
+                + kube_daemonset_status_number_misscheduled
+                and kube_daemonset_status_updated_number_scheduled == kube_daemonset_status_desired_number_scheduled
+              )
+              == count by (namespace, daemonset) (max by (namespace, daemonset, node) (label_replace(
+                kube_pod_info{created_by_kind="DaemonSet"} and on (node) homelab_autoscaler_node_powered_off
+                unless on (namespace, pod) kube_pod_status_ready{condition="true"} == 1,
+                "daemonset", "$1", "created_by_name", "(.+)"
+              )))
+            )[10m:1m])
+          labels:
+            severity: none
+        - alert: HomelabAutoscalerPoweredOffTargets
+          annotations:
+            description: 'This is not a problem. The alert exists to inhibit TargetDown for this job.'
+            runbook_url: 'docs/guides/monitoring.md#poweredofftargets'
+            summary: 'The targets of job {{ "{{" }} $labels.job }} are down only on machines that the operator powered off'
+          expr: |
+            max_over_time((
+              count by (job, namespace, service) (up == 0)
+              unless count by (job, namespace, service) (
+                up == 0
+                unless on (node) homelab_autoscaler_node_powered_off
+                unless on (namespace, pod) (
+                  kube_pod_info{created_by_kind=~"DaemonSet|Node"} and on (node) homelab_autoscaler_node_powered_off
+                )
+              )
+            )[10m:1m])
+          labels:
+            severity: none
         - alert: HomelabAutoscalerAgentNotReady
           annotations:
             description: 'The programs in killIfCommands do not take the machine out of the cluster. Run "homelab-autoscaler doctor" to see why.'
