@@ -149,6 +149,8 @@ homeAssistant:
   switches:
     # Offer the switch that claims and releases a machine.
     keepOn: true
+    # Offer the switch that keeps a machine off, whatever requests it.
+    keepOff: true
     # Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.
     reclaim: true
     # Offer the switch that freezes a pool.

@@ -53,6 +53,7 @@ _UPS_DIR = "/etc/ups-servers/{{ $index }}/{{ . }}"
 """The directory of a NUT server's Secret. Several servers can use the same Secret."""
 _SWITCH_VALUES = {
     "keep-on": ".Values.homeAssistant.switches.keepOn",
+    "keep-off": ".Values.homeAssistant.switches.keepOff",
     "reclaim": ".Values.homeAssistant.switches.reclaim",
     "freeze": ".Values.homeAssistant.switches.freeze",
 }

@@ -226,6 +226,9 @@ VALUES = (
     ),
     ChartValue("homeAssistant.switches.keepOn", True, "Offer the switch that claims and releases a machine."),
     ChartValue(
+        "homeAssistant.switches.keepOff", True, "Offer the switch that keeps a machine off, whatever requests it."
+    ),
+    ChartValue(
         "homeAssistant.switches.reclaim",
         True,
         "Offer the switch that reclaims and returns a machine with an owner. A reclaim deletes pods immediately.",

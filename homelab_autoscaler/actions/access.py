@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 
 if TYPE_CHECKING:
     from homelab_api.meta import KubeObject
@@ -23,6 +23,8 @@ class Action(StrEnum):
     FORCE_CLAIM = "force-claim"
     """A claim outside the windows of the machine's schedule."""
     RELEASE = "release"
+    KEEP_OFF = "keep-off"
+    UNDO_KEEP_OFF = "undo-keep-off"
     RECLAIM = "reclaim"
     RETURN = "return"
     EXTEND = "extend"
@@ -47,6 +49,8 @@ _WRITES: Final[dict[Action, tuple[type[KubeObject], tuple[str, ...]]]] = {
     Action.CLAIM: (NodeClaim, ("create",)),
     Action.FORCE_CLAIM: (NodeClaim, ("create", "force")),
     Action.RELEASE: (NodeClaim, ("patch", "delete")),
+    Action.KEEP_OFF: (Node, ("patch",)),
+    Action.UNDO_KEEP_OFF: (Node, ("patch",)),
     # An admission policy checks the custom verb "reclaim".
     Action.RECLAIM: (NodeReclaim, ("create", "reclaim")),
     Action.RETURN: (NodeReclaim, ("delete", "reclaim")),

@@ -10,20 +10,28 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import ClaimCondition, Node, NodeClaim, Reason, SlotPhase
+from homelab_api.v2alpha1 import Node, NodeClaim, Reason, SlotPhase
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError, ClosedWindowError, NotClaimedError
 from homelab_autoscaler.actions.freezes import frozen_pool_warning
-from homelab_autoscaler.actions.lookup import find_closed_schedule, get_max_provision_time, unreconciled_slots_warning
+from homelab_autoscaler.actions.keep_offs import undo_keep_off
+from homelab_autoscaler.actions.lookup import (
+    find_closed_schedule,
+    find_pool,
+    get_max_provision_time,
+    unreconciled_slots_warning,
+)
 from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard_request
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
-from homelab_autoscaler.demand.idle import NEEDED_BY_PODS
+from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, get_or_none
+from homelab_autoscaler.slot.keep_off import find_keep_off
+from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 from homelab_autoscaler.views.times import format_time_span
@@ -43,7 +51,7 @@ MAX_CLAIM_DURATION: Final = timedelta(days=366)
 def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool = False) -> Outcome:
     """Keep the machine on until `expires_at`, or until it is released if that is None.
 
-    If a user has already claimed the machine, this changes when that claim expires.
+    If a user has already claimed the machine, this changes when that claim expires. It also ends a keep-off.
 
     Args:
         actor: The user.
@@ -55,6 +63,32 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool 
         ActionError: The machine is reclaimed, another source has claimed it, or its schedule or a power cut forbids
             a claim.
     """
+    if find_keep_off(slot, actor.clock.now()) is None:
+        return _claim(actor, slot, expires_at, force=force)
+    _check_claimable(actor, slot, force=force)
+    (ended,) = undo_keep_off(actor, slot).messages
+    try:
+        outcome = _claim(actor, slot, expires_at, force=force)
+    except ActionError as error:  # For example, its schedule was faster.
+        raise ActionError(f"{ended}, but {error}") from error
+    outcome.messages.insert(0, ended)
+    outcome.summary += ". It is no longer kept off"
+    return outcome
+
+
+def _check_claimable(actor: Actor, slot: Node, *, force: bool) -> None:
+    """Raise ActionError if a claim would be rejected anyway, so that the machine's keep-off stays in effect."""
+    client = actor.client
+    _outside_window_annotations(slot, find_closed_schedule(client, slot, actor.clock.now()), force=force)
+    _check_not_reclaimed(client, slot)
+    if rejection := why_claim_rejected(slot, find_pool(client, slot)):
+        raise ActionError(rejection)
+    active = (entry for entry in list_claims_for_slots(client, slot.namespace, {slot.name}) if entry.active)
+    if not all(map(can_hand_over_to_user, active)) and find_manual_claim(client, slot) is None:
+        raise ActionError(f"cannot claim {slot.name}: it is kept off, but is not off yet. Try again when it is off.")
+
+
+def _claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool) -> Outcome:
     existing = find_manual_claim(actor.client, slot)
     # When the machine was powered on manually, the operator created a claim whose expiry cannot be removed. To keep the
     # machine on indefinitely, create a new claim.
@@ -77,10 +111,11 @@ def find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
     return next((entry for entry in requesting if source_of(entry) in {MANUAL, MANUAL_POWER_ON}), None)
 
 
-def _is_reclaimed(client: Client, slot: Node) -> bool:
-    """Return whether the slot is reclaimed. Its phase alone is not enough, because it lags behind a return."""
+def _check_not_reclaimed(client: Client, slot: Node) -> None:
+    """Raise ActionError if the operator would fail a claim at once. The slot's phase alone lags behind a return."""
     reclaim = find_reclaim(client, slot) if slot.status.phase is SlotPhase.RECLAIMED else None
-    return reclaim is not None and not reclaim.deleting
+    if reclaim is not None and not reclaim.deleting:
+        raise ActionError(f"cannot claim {slot.name}: it is reclaimed. Return it first.")
 
 
 def create_claim(
@@ -88,8 +123,7 @@ def create_claim(
 ) -> Outcome:
     """Create a manual claim with these annotations. See `claim` for the other arguments and the errors."""
     client, now = actor.client, actor.clock.now()
-    if _is_reclaimed(client, slot):  # The operator would fail the claim at once.
-        raise ActionError(f"cannot claim {slot.name}: it is reclaimed. Return it first.")
+    _check_not_reclaimed(client, slot)
     closed_schedule = find_closed_schedule(client, slot, now)
     request = ClaimRequest(
         MANUAL,
@@ -233,10 +267,6 @@ def _release_claim(actor: Actor, released: NodeClaim, outcome: Outcome, *, force
         ClaimFactory(actor.client, actor.clock, actor.settings).release(released, Reason.DELETED_BY_HAND)
         outcome.messages.append(f"{subject} released; {slot_name} will be drained and powered off")
         outcome.summary = f"{slot_name} is released, and will be drained and powered off"
-        if (idle := released.condition(ClaimCondition.IDLE)) and idle.reason == NEEDED_BY_PODS:
-            outcome.warn(
-                f"pods need {slot_name} and may wake it again. To keep it off, set spec.paused of its slot to true."
-            )
     if not force:
         return
     # Request force only after the release. In the other order, an interrupted action would leave the request on an

@@ -105,7 +105,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if inputs.reclaimed:
         yield Obstacle(ObstacleKind.RECLAIMED, "it is reclaimed by its owner")
     if keep_off := find_keep_off(slot, now):
-        yield Obstacle(ObstacleKind.KEPT_OFF, f"it is {keep_off.description}", keep_off.until)
+        yield Obstacle(ObstacleKind.KEPT_OFF, f"it is {keep_off.describe()}", keep_off.until)
     yield from _power_cut_obstacles(inputs)
     yield from (
         Obstacle(ObstacleKind.CLAIMED, f"it is in use by claim {claim.name}") for claim in inputs.claims if claim.active

@@ -55,6 +55,7 @@ from homelab_autoscaler.runtime.errors import (
     ServerTimeoutError,
     TransportError,
 )
+from homelab_autoscaler.slot.keep_off import why_kept_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 
 if TYPE_CHECKING:
@@ -190,7 +191,7 @@ class ClaimFactory:
         Raises:
             SlotTakenError: The slot has an active claim, or a finished claim still has the name.
             SlotGoneError: The slot no longer exists or is being deleted.
-            SlotUnavailableError: The slot's pool is shed because of a power cut.
+            SlotUnavailableError: The machine is kept off, or its pool is shed because of a power cut.
             ApiError: A request failed, and reading the claim back did not resolve it.
         """
         claim = self.create_unverified(slot, request, read_at=read_at)
@@ -208,6 +209,8 @@ class ClaimFactory:
             slot = self._refresh_slot(slot)
         if slot.deleting:
             raise SlotGoneError(f'slot "{slot.name}" is being deleted')
+        if rejection := why_kept_off(slot, self._clock.now()):
+            raise SlotUnavailableError(rejection)
         if slot.group and (rejection := why_claim_rejected(slot, self._get_group(slot.group, slot.namespace))):
             raise SlotUnavailableError(rejection)
         try:

@@ -35,13 +35,14 @@ RELEASE_REASONS: Final = frozenset(
         Reason.DELETED_BY_HAND,
         Reason.SCHEDULE_ENDED,
         Reason.KILL_SWITCH,
+        Reason.KEPT_OFF,
         Reason.UPS_SHED,
         Reason.EXPIRED,
         Reason.IDLE,
     }
 )
 """The reasons with which a source can release a claim. See `ClaimFactory.release`."""
-POWER_OFF_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.KILL_SWITCH})
+POWER_OFF_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.KILL_SWITCH, Reason.KEPT_OFF})
 """The release reasons that mean "power this machine off". All others only mean that it is no longer needed."""
 _SCALE_DOWN_REASONS: Final = {
     Call.DELETE_NODES: Reason.NODE_DELETED,

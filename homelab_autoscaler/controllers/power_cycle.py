@@ -21,6 +21,7 @@ from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.lifecycle.status.writer import patch_slot_records
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
+from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_test import PowerTest, is_under_test
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ class PowerCycleTestReconciler:
         """Restore the previous claim when the test is over, then remove the annotation.
 
         In this order, a crash between the two writes cannot lose the claim. No claim is restored if the annotation is
-        invalid, the machine is reclaimed or the slot is being deleted.
+        invalid, the machine is reclaimed or kept off, or the slot is being deleted.
         """
         snapshot = self._deps.snapshots.read(request.namespace, request.name)
         if snapshot is None or not is_under_test(snapshot.slot):
@@ -49,7 +50,7 @@ class PowerCycleTestReconciler:
         read_at = self._deps.clock.monotonic()  # Tells `ClaimFactory.create` how old this copy of the slot is.
         slot = self._deps.client.get(Node, request.name, request.namespace)
         test = PowerTest.read(slot)
-        if test is not None and not snapshot.is_reclaimed and not slot.deleting:
+        if test is not None and not (snapshot.is_reclaimed or slot.deleting or find_keep_off(slot, snapshot.now)):
             if test.is_active(snapshot.now):
                 return Result(requeue_after=(test.until - snapshot.now).total_seconds())
             source = SOURCES[test.previous_claim_source] if test.previous_claim_source is not None else None

@@ -184,6 +184,11 @@ def stored_need(claim: NodeClaim | None) -> str:
     return sanitize_message(idle.message) if idle is not None and idle.reason == NEEDED_BY_PODS else ""
 
 
+def stored_needing_pod(claim: NodeClaim) -> str:
+    """Return `NAMESPACE/NAME` of the first pod that `stored_need` lists, or ""."""
+    return stored_need(claim).removeprefix("Pod ").partition(" ")[0]
+
+
 def demand_intent_from_status(inputs: IntentInput) -> Intent:
     """Keep a machine on for the pods that its claim's status lists. Outside the operator, the pods are not known."""
     snapshot = inputs.snapshot

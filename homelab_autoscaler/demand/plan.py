@@ -75,6 +75,7 @@ _OBSTACLE_TEXTS: Final = {
     ObstacleKind.NEWER_SCHEMA: _MISCONFIGURED,
 }
 """Replaces the messages that name other objects."""
+_BLOCKERS: Final = frozenset({ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT})
 _FAILED_BOOT_COST: Final = Decimal(10**9)
 """Added to the cost of a machine whose last boot has just failed, so that the other machines are tried first."""
 _TOPOLOGY_RECHECK: Final = timedelta(seconds=20)
@@ -107,6 +108,7 @@ class WakePlan:
         cancels: The claims that no pod needs any more, and whose startup has not begun.
         waiting: The pods that wait for a machine that is already requested, each with its claim.
         unserved: The pods that no machine can take, each with the reason.
+        blockers: See `Choice.blockers`.
     """
 
     wakes: list[Wake] = field(default_factory=list)
@@ -115,6 +117,7 @@ class WakePlan:
     cancels: list[NodeClaim] = field(default_factory=list)
     waiting: list[tuple[PodSummary, NodeClaim]] = field(default_factory=list)
     unserved: list[tuple[PodSummary, str]] = field(default_factory=list)
+    blockers: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,7 +209,7 @@ class WakePlanner:
 
     def plan(self) -> WakePlan:
         """Return what to do for all pending pods and all pools."""
-        plan, choice = WakePlan(), self._choice
+        plan, choice = WakePlan(blockers=self._choice.blockers), self._choice
         for name, pods in choice.wake.items():
             entry = self._candidate(self._slots_by_name[name])
             request = ClaimRequest(
@@ -391,7 +394,7 @@ class WakePlanner:
         """Return why pending pods should not wait for a machine that is already requested, or None."""
         if not claim.committed and observed_power(node) is not PowerState.ON:
             if cut := find_power_cut(group):
-                return _unavailable(f"is unavailable, because {cut.message}")
+                return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {cut.message}")
             if reason := self._why_frozen(group):
                 return reason
         if claim.phase is not ClaimPhase.READY:
@@ -456,13 +459,24 @@ class WakePlanner:
             return Rejection(RejectionCause.NO_WAKE_ON_DEMAND, "is in a pool without spec.wakeOnDemand")
         if group.deleting:
             return _unavailable("is in a pool that is being deleted")
-        if not inputs.reclaimed and (reason := self._why_frozen(group)):
-            return reason
+        if blocker := self._find_blocker(inputs, group):
+            return blocker
         for obstacle in find_obstacles(inputs, now, self._settings):
             if obstacle.kind not in ignored:
                 self._recheck(obstacle.until)
                 return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
         return self._find_wait(slot, is_running=is_running)
+
+    def _find_blocker(self, inputs: AvailabilityInput, group: Group) -> Rejection | None:
+        """Return what outranks every wake of the machine, whatever state it is in, or None."""
+        obstacle = next(find_obstacles(inputs, self._now, self._settings), None)
+        if obstacle is not None and obstacle.kind in _BLOCKERS:
+            self._recheck(obstacle.until)
+            return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {obstacle.message}")
+        closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), self._now)
+        if closed is not None and closed.kill_switch:
+            return Rejection(RejectionCause.BLOCKED, "is blocked by its kill switch")
+        return self._why_frozen(group)
 
     def _why_frozen(self, group: Group) -> Rejection | None:
         freeze = find_active_freeze(group, self._now)
@@ -474,7 +488,7 @@ class WakePlanner:
         now = self._now
         if closed := self._schedules.find_closed(self._view.schedules_of(slot), now):
             self._recheck(closed.until)
-            return _unavailable("is blocked by its kill switch" if closed.kill_switch else closed.rejection)
+            return _unavailable(closed.rejection)
         last = slot.status.last_claim
         if last is not None and last.phase is ClaimPhase.FAILED and last.finished_at is not None and not is_running:
             retry_at = last.finished_at + creation_backoff(last.attempt)

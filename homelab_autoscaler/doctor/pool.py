@@ -15,6 +15,7 @@ from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import find_agent_problem
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.local_storage import StorageReason
 
 if TYPE_CHECKING:
@@ -29,6 +30,9 @@ def check_pools(state: DoctorState) -> Iterator[Finding]:
     where = f"in namespace {', '.join(state.target.namespaces)}"
     if state.slots:
         yield DoctorCheck.POOLS.passed(f"Found {len(state.groups)} pool(s) and {len(state.slots)} machine(s) {where}.")
+        for slot in state.slots:
+            if keep_off := find_keep_off(slot, state.at):
+                yield DoctorCheck.POOLS.passed(f"The machine is {keep_off.describe()}.", state.name_of(slot))
     elif count := sum(machine.spec.slot_ref is None for machine in state.schedules or ()):
         yield DoctorCheck.POOLS.passed(f"Found {count} Cluster API machine(s) {where}.")
     else:

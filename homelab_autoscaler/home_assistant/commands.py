@@ -3,28 +3,35 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 import structlog
 
 from homelab_api.conditions import sanitize_message
+from homelab_api.meta import parse_duration
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.actions import claims, freezes, reclaims
+from homelab_autoscaler.actions import claims, freezes, keep_offs, reclaims
 from homelab_autoscaler.actions.base import Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.lookup import list_slot_schedules
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import describe_requester
-from homelab_autoscaler.home_assistant.devices import MAX_STATE_LENGTH, Switch, find_user_freeze, is_kept_on
+from homelab_autoscaler.home_assistant.devices import (
+    MAX_KEEP_OFF_HOURS,
+    MAX_STATE_LENGTH,
+    Switch,
+    find_user_freeze,
+    is_kept_on,
+)
 from homelab_autoscaler.home_assistant.discovery import OFF, ON, SWITCH_NAMES
 from homelab_autoscaler.runtime import ApiError, TransportError
 from homelab_autoscaler.runtime.deadline import time_limit
+from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 
 if TYPE_CHECKING:
-    from datetime import timedelta
-
     from homelab_autoscaler.actions.base import Actor
     from homelab_autoscaler.home_assistant.devices import HomeAssistantDevice
 
@@ -46,6 +53,7 @@ class Command:
         turn_on: The requested position, or None if the message is invalid.
         problem: Why the message is invalid, or "".
         received_at: The monotonic time in seconds.
+        duration: How long to keep the machine off, if the message is a duration.
     """
 
     device: HomeAssistantDevice
@@ -53,6 +61,7 @@ class Command:
     turn_on: bool | None
     problem: str
     received_at: float
+    duration: timedelta | None = None
 
     @classmethod
     def parse(
@@ -61,6 +70,10 @@ class Command:
         """Return the command in a message. The payload is never quoted, because it would reach logs and sensors."""
         if retained:
             problem = "retained commands are ignored. Publish the command without the retain flag"
+        elif switch is Switch.KEEP_OFF and payload not in _POSITIONS:
+            if duration := _parse_duration(payload):
+                return cls(device, switch, turn_on=True, problem="", received_at=received_at, duration=duration)
+            problem = f"the payload must be {ON}, {OFF} or a duration from 1s to {MAX_KEEP_OFF_HOURS}h"
         else:
             problem = "" if payload in _POSITIONS else f"the payload must be {ON} or {OFF}"
         return cls(device, switch, None if problem else _POSITIONS[payload], problem, received_at)
@@ -105,10 +118,23 @@ class CommandRunner:
         if isinstance(target, Group):
             return self._freeze(target, turn_on=command.turn_on)
         assert isinstance(target, Node)
+        if command.switch is Switch.KEEP_OFF:
+            return self._keep_off(target, command.duration, turn_on=command.turn_on)
         action = self._keep_on if command.switch is Switch.KEEP_ON else self._reclaim
         return action(target, turn_on=command.turn_on)
 
+    def _keep_off(self, slot: Node, duration: timedelta | None, *, turn_on: bool) -> Outcome:
+        now = self.actor.clock.now().replace(microsecond=0)
+        if duration is None and turn_on == (find_keep_off(slot, now) is not None):
+            return Outcome([_UNCHANGED])  # A repeated command must not remove the end of a keep-off.
+        if turn_on:
+            return keep_offs.keep_off(self.actor, slot, now + duration if duration else None)
+        return keep_offs.undo_keep_off(self.actor, slot)
+
     def _keep_on(self, slot: Node, *, turn_on: bool) -> Outcome:
+        # An action on an area also reaches this switch, and must not end a keep-off as `claim` does.
+        if turn_on and (record := find_keep_off(slot, self.actor.clock.now())):
+            raise ActionError(f"{slot.name} is {record.describe()}. Turn off the switch Keep off first")
         slot_claims = list_claims_for_slots(self.actor.client, slot.namespace, {slot.name})
         if turn_on != is_kept_on(slot, slot_claims, self.actor.clock.now()):
             if turn_on:
@@ -135,6 +161,14 @@ class CommandRunner:
         if turn_on:
             return freezes.freeze(self.actor, group, now + self.freeze_duration)
         return freezes.unfreeze(self.actor, group)
+
+
+def _parse_duration(payload: bytes) -> timedelta | None:
+    try:
+        duration = parse_duration(payload.decode())
+    except ValueError:
+        return None
+    return duration if timedelta(seconds=1) <= duration <= claims.MAX_CLAIM_DURATION else None
 
 
 def _may_have_written(error: ActionError | ApiError) -> bool:

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import timedelta
 from enum import StrEnum
+from math import ceil
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.actions.claims import MAX_CLAIM_DURATION
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.views.machine import group_by_slot
@@ -33,12 +37,14 @@ WATCHED_KINDS: Final = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine)
 """The bridge watches these kinds and the Kubernetes nodes. It does not need, and cannot read, pods and Jobs."""
 MAX_STATE_LENGTH: Final = 255
 """Home Assistant ignores a longer state."""
+MAX_KEEP_OFF_HOURS: Final = MAX_CLAIM_DURATION // timedelta(hours=1)
 
 
 class Switch(StrEnum):
     """A switch that an installation can offer."""
 
     KEEP_ON = "keep-on"
+    KEEP_OFF = "keep-off"
     RECLAIM = "reclaim"
     FREEZE = "freeze"
 
@@ -51,11 +57,13 @@ class HomeAssistantDevice:
         target: The machine's slot, or the pool's Group.
         sensors: The value of each sensor, or None if it is unknown.
         switches: The position of each switch that the device has.
+        keep_off_hours: For how many more hours the machine is kept off, rounded up. None if there is no end.
     """
 
     target: Node | Group
     sensors: Mapping[str, str | float | None]
     switches: Mapping[Switch, bool]
+    keep_off_hours: int | None = 0
 
     @property
     def id(self) -> str:
@@ -91,7 +99,8 @@ class DeviceReader:
     def _machine(self, machine: MachineObjects, report: MachineReport | None) -> HomeAssistantDevice:
         """Return a machine's device. `report` is None after an unexpected error, which must not remove the device."""
         slot = machine.slot
-        switches = {Switch.KEEP_ON: is_kept_on(slot, machine.claims, machine.at)}
+        keep_off = find_keep_off(slot, machine.at)
+        switches = {Switch.KEEP_ON: is_kept_on(slot, machine.claims, machine.at), Switch.KEEP_OFF: keep_off is not None}
         if is_reclaimable(slot, machine.schedules):
             switches[Switch.RECLAIM] = machine.reclaim is not None and not machine.reclaim.deleting
         sensors = {
@@ -100,7 +109,7 @@ class DeviceReader:
             "power": report.energy.watts if report else None,
             "energy": self._highest_total(slot, report.energy.kwh_total if report else None),
         }
-        return HomeAssistantDevice(slot, sensors, self._offered(switches))
+        return HomeAssistantDevice(slot, sensors, self._offered(switches), _hours_left(keep_off, machine.at))
 
     def _pool(self, group: Group, report: GroupReport, now: datetime) -> HomeAssistantDevice:
         freeze = find_user_freeze(group, now)
@@ -122,6 +131,13 @@ class DeviceReader:
         if kwh is not None:
             self._kwh_by_slot_uid[slot.uid] = max(round(kwh, 3), self._kwh_by_slot_uid.get(slot.uid, 0.0))
         return self._kwh_by_slot_uid.get(slot.uid)
+
+
+def _hours_left(keep_off: KeepOff | None, now: datetime) -> int | None:
+    if keep_off is None:
+        return 0
+    hours = ceil((keep_off.until - now) / timedelta(hours=1)) if keep_off.until else None
+    return hours if hours is not None and hours <= MAX_KEEP_OFF_HOURS else None
 
 
 def is_kept_on(slot: Node, claims: Sequence[NodeClaim], now: datetime) -> bool:

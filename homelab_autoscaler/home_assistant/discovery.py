@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import DisplayStatus, Node
 from homelab_autoscaler import package_version
-from homelab_autoscaler.home_assistant.devices import Switch
+from homelab_autoscaler.home_assistant.devices import MAX_KEEP_OFF_HOURS, Switch
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -23,11 +23,32 @@ ON: Final = "ON"
 OFF: Final = "OFF"
 ONLINE: Final = "online"
 OFFLINE: Final = "offline"
-SWITCH_NAMES: Final = {Switch.KEEP_ON: "Keep on", Switch.RECLAIM: "Reclaim", Switch.FREEZE: "Freeze"}
+SWITCH_NAMES: Final = {
+    Switch.KEEP_ON: "Keep on",
+    Switch.KEEP_OFF: "Keep off",
+    Switch.RECLAIM: "Reclaim",
+    Switch.FREEZE: "Freeze",
+}
 
 _ROOT: Final = "homelab-autoscaler"
 _ORIGIN: Final = {"name": "Homelab Autoscaler", "sw_version": package_version()}
-_SWITCH_ICONS: Final = {Switch.KEEP_ON: "mdi:power", Switch.RECLAIM: "mdi:account", Switch.FREEZE: "mdi:snowflake"}
+_SWITCH_OPTIONS: Final[dict[Switch, JsonObject]] = {
+    Switch.KEEP_ON: {"icon": "mdi:power"},
+    # Actions on an area, floor or device skip an entity with a category, and voice assistants do not get it.
+    Switch.KEEP_OFF: {"icon": "mdi:power-off", "entity_category": "config"},
+    Switch.RECLAIM: {"icon": "mdi:account"},
+    Switch.FREEZE: {"icon": "mdi:snowflake"},
+}
+_KEEP_OFF_HOURS: Final = "keep_off_hours"
+_HOURS_OPTIONS: Final[JsonObject] = {
+    **_SWITCH_OPTIONS[Switch.KEEP_OFF],
+    "name": "Keep off for",
+    "unit_of_measurement": "h",
+    "mode": "box",
+    "min": 0,
+    "max": MAX_KEEP_OFF_HOURS,
+    "command_template": f"{{{{ value ~ 'h' if value else '{OFF}' }}}}",
+}
 _SENSORS: Final[dict[str, JsonObject]] = {
     "status": {"name": "Status", "icon": "mdi:server", "device_class": "enum", "options": list(DisplayStatus)},
     "reason": {"name": "Reason", "icon": "mdi:information-outline"},
@@ -102,6 +123,7 @@ def device_messages(
     positions: dict[str, str | None] = dict.fromkeys(Switch)
     positions |= {switch: ON if is_on else OFF for switch, is_on in device.switches.items()}
     state = {**device.sensors, **positions, "last_command": last_command or {"result": None, "at": None}}
+    state[_KEEP_OFF_HOURS] = device.keep_off_hours
     return {topics.state(device.id): json.dumps(state), topics.config(device.id): json.dumps(_config(topics, device))}
 
 
@@ -117,8 +139,12 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
     components |= {switch: {"platform": "switch"} for switch in Switch} | {"last_command": {"platform": "sensor"}}
     for switch in device.switches:
         command_topic = topics.command(device.id, switch)
-        options = {"name": SWITCH_NAMES[switch], "icon": _SWITCH_ICONS[switch], "command_topic": command_topic}
+        options = {"name": SWITCH_NAMES[switch], "command_topic": command_topic, **_SWITCH_OPTIONS[switch]}
         components[switch] = entity("switch", switch, options)
+    components[_KEEP_OFF_HOURS] = {"platform": "number"}
+    if Switch.KEEP_OFF in device.switches:
+        options = {**_HOURS_OPTIONS, "command_topic": topics.command(device.id, Switch.KEEP_OFF)}
+        components[_KEEP_OFF_HOURS] = entity("number", _KEEP_OFF_HOURS, options)
     if device.switches:
         options = {
             "name": "Last command",

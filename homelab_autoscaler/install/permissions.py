@@ -280,6 +280,7 @@ ACTION_READ_PERMISSIONS: Final = (
 CLAIM_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodeclaims", ("create", "delete", "patch"), "claim; release"),
 )
+KEEP_OFF_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodes", ("patch",), "keep off"),)
 RECLAIM_PERMISSIONS: Final = (
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims", ("create", "delete", "reclaim"), "reclaim; return"),
     Permission(
@@ -293,6 +294,7 @@ WEB_ACCOUNT: Final = "homelab-autoscaler-web-actions"
 WEB_ACCOUNT_PERMISSIONS: Final = (
     *ACTION_READ_PERMISSIONS,
     *CLAIM_PERMISSIONS,
+    *KEEP_OFF_PERMISSIONS,
     *RECLAIM_PERMISSIONS,
     *FREEZE_PERMISSIONS,
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodeclaims", ("force",), "claim outside a schedule's window"),
@@ -311,6 +313,7 @@ HOME_ASSISTANT_CLUSTER_PERMISSIONS: Final = (
 HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
     "read": tuple(replace(entry, verbs=(*entry.verbs, "watch")) for entry in ACTION_READ_PERMISSIONS),
     "keep-on": CLAIM_PERMISSIONS,
+    "keep-off": KEEP_OFF_PERMISSIONS,
     "reclaim": RECLAIM_PERMISSIONS,
     "freeze": FREEZE_PERMISSIONS,
 }

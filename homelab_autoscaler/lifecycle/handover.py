@@ -39,7 +39,7 @@ def find_manual_request(snapshot: SlotSnapshot, operator: SourceState) -> NodeCl
     if claim is not None and claim.wants_machine and source_of(claim) is MANUAL:
         return claim if is_open_ended(claim) else None  # The user's latest claim replaces an earlier request.
     failed = find_claim_to_renew(snapshot.slot, snapshot.claims)
-    if failed is None or snapshot.is_reclaimed or (claim is not None and demands_power_off(claim)):
+    if failed is None or snapshot.is_reclaimed or snapshot.keep_off or (claim is not None and demands_power_off(claim)):
         return None
     return None if operator.schedule_objection(snapshot, failed) else failed
 
@@ -52,7 +52,7 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     """
     snapshot, operator = inputs.snapshot, inputs.operator
     slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
-    is_withheld = slot.deleting or is_under_test(slot)
+    is_withheld = slot.deleting or is_under_test(slot) or snapshot.keep_off
     if is_withheld or snapshot.is_shed or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
         return None
     if (restored := restore_request(snapshot, operator)) is not None:

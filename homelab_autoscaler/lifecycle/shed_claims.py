@@ -36,7 +36,7 @@ def valid_record(snapshot: SlotSnapshot, operator: SourceState) -> ShedClaim | N
         return None
     if record.expires_at is not None and snapshot.now >= record.expires_at:
         return None
-    if snapshot.is_reclaimed or is_kill_switch_on(snapshot):
+    if snapshot.is_reclaimed or snapshot.keep_off or is_kill_switch_on(snapshot):
         return None
     if claim is not None and (claim.wants_machine or demands_power_off(claim)):
         return None

@@ -13,6 +13,7 @@ from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
 from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
 from homelab_autoscaler.phase import find_owning_claim, observed_power, superseded_claims, unusable_reason
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
+from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import (
@@ -115,6 +116,11 @@ class SlotObjects:
     def freeze(self) -> ActiveFreeze | None:
         """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
         return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
+
+    @cached_property
+    def keep_off(self) -> KeepOff | None:
+        """A user's request that the machine has no claim, or None."""
+        return find_keep_off(self.slot, self.now)
 
     @cached_property
     def power_cut(self) -> PowerCut | None:
@@ -268,7 +274,7 @@ class SlotObjects:
 
 def is_deleted_automatically(claim: NodeClaim) -> bool:
     """Return whether a schedule or the autoscaler, and not a person, is deleting the claim."""
-    return claim.deleting and end_reason(claim) is not Reason.DELETED_BY_HAND
+    return claim.deleting and end_reason(claim) not in {Reason.DELETED_BY_HAND, Reason.KEPT_OFF}
 
 
 def claim_if_responsible(claim: NodeClaim | None) -> NodeClaim | None:

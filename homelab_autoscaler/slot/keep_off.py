@@ -15,6 +15,7 @@ from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.record import Record, Text, Time
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Node
@@ -45,14 +46,23 @@ class KeepOff(Record):
         """Also accept the short form, which is only the end time."""
         return {"until": text} if annotation_values.read_time(text) else super().decode(text)
 
-    @property
-    def description(self) -> str:
-        """The words after "the machine is", such as `kept off by alice until 2026-03-04T18:00:00Z`."""
+    def describe(self, format_end: Callable[[datetime], str] = format_time) -> str:
+        """Return the words after "the machine is", such as `kept off by alice until 2026-03-04T18:00:00Z`."""
         name = sanitize_message(self.by, _MAX_NAME_LENGTH) or "a user"
-        return f"kept off by {name} until {format_time(self.until) if self.until else 'further notice'}"
+        return f"kept off by {name} until {format_end(self.until) if self.until else 'further notice'}"
 
 
 def find_keep_off(slot: Node, now: datetime) -> KeepOff | None:
     """Return the slot's record if it is in effect now, otherwise None."""
     record = KeepOff.read(slot)
     return record if record is not None and (record.until is None or now < record.until) else None
+
+
+def why_kept_off(slot: Node, now: datetime) -> str:
+    """Return the error for a new claim while the machine is kept off, or "" if it is not."""
+    if (record := find_keep_off(slot, now)) is None:
+        return ""
+    return (
+        f'slot "{slot.name}" cannot be claimed: it is {record.describe()}. To end that, run '
+        f"`homelab-autoscaler keep-off {slot.name} --undo`"
+    )

@@ -31,6 +31,7 @@ from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
+from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.util.time_zones import format_in_zone
@@ -129,7 +130,7 @@ def summarize_slot(
     backoff_note = (
         f"some pods cannot wake it until {format_in_zone(backoff_until)}" if backoff_until and not claim else ""
     )
-    notes = (reason, shed_note, backoff_note, _idle_note(idle), _maintenance_note(maintenance))
+    notes = (_keep_off_note(machine), reason, shed_note, backoff_note, _idle_note(idle), _maintenance_note(maintenance))
     return SlotSummary(
         slot=slot.name,
         group=slot.group,
@@ -146,6 +147,11 @@ def summarize_slot(
         maintenance=maintenance,
         shed=shed,
     )
+
+
+def _keep_off_note(machine: MachineObjects) -> str:
+    keep_off = find_keep_off(machine.slot, machine.at)
+    return keep_off.describe(format_in_zone) if keep_off else ""
 
 
 def _idle_note(idle: IdleReport | None) -> str:
@@ -180,7 +186,7 @@ def _describe_power(machine: MachineObjects) -> str:
 def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:  # noqa: PLR0911 - one per status
     match status := machine.slot.status.display_status:
         case DisplayStatus.OFF:
-            return _off_reason(machine, slot_schedules)
+            return "" if _keep_off_note(machine) else _off_reason(machine, slot_schedules)
         case DisplayStatus.PENDING:
             return _describe_request(machine)
         case DisplayStatus.BOOTING if machine.claim and source_of(machine.claim) in _SHOWN_WHILE_BOOTING:

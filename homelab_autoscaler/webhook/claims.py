@@ -13,6 +13,7 @@ from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
+from homelab_autoscaler.slot.keep_off import why_kept_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.webhook.rejection import reject
@@ -105,7 +106,8 @@ class ClaimValidator:
             return
         if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
-        if slot.group and (rejection := why_claim_rejected(slot, self._get_group(slot.namespace, slot.group))):
+        group = self._get_group(slot.namespace, slot.group) if slot.group else None
+        if rejection := why_kept_off(slot, self._now()) or why_claim_rejected(slot, group):
             yield FieldCause("spec.slotRef", f"Forbidden: {rejection}", "FieldValueForbidden")
         for other in self._claims_of_slot(claim.namespace, claim.slot_name):
             if other.active and other.name != claim.name and not can_hand_over_to_user(other):

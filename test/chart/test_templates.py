@@ -387,9 +387,9 @@ def test_reverse_proxies_are_told_to_use_tls_and_which_ca_to_trust():
 @pytest.mark.parametrize(
     ("disabled", "switches", "writable"),
     [
-        (["reclaim"], ["keep-on", "freeze"], {"nodeclaims", "groups"}),
-        (["keepOn", "freeze"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
-        (["keepOn", "reclaim", "freeze"], [], set()),
+        (["reclaim"], ["keep-on", "keep-off", "freeze"], {"nodeclaims", "nodes", "groups"}),
+        (["keepOn", "keepOff", "freeze"], ["reclaim"], {"nodereclaims", "scheduledmachines"}),
+        (["keepOn", "keepOff", "reclaim", "freeze"], [], set()),
     ],
 )
 def test_home_assistant_may_write_only_for_its_enabled_switches(render, all_namespaces, disabled, switches, writable):

@@ -58,6 +58,10 @@ def test_every_switch_works_with_the_roles_and_the_policy(cluster, pool, tmp_pat
         home.until_state(server, status="Off", keep_on="OFF")
         assert cluster.commands(server) == ["on", "off"]
 
+        home.send(server, "keep-off", "2h", "is kept off until")
+        home.until_state(server, keep_off="ON")
+        home.send(server, "keep-off", "OFF", "is no longer kept off")
+
         home.until_state(desk, status="Ready", keep_on="OFF")
         home.send(desk, "keep-on", "OFF", "is requested by a schedule")
         home.send(desk, "reclaim", "ON", "reclaimed")
@@ -102,6 +106,9 @@ def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
         lambda: patch(NodeClaim, foreign.name, metadata=released),
         lambda: claim("IncreaseSize"),
         lambda: claim(finalizers=["example.com/forever"]),
+        lambda: patch(Node, slot, spec={"paused": True}),
+        lambda: patch(Node, slot, metadata={"annotations": {names.ANNOTATION_ABANDON: "uid"}}),
+        lambda: patch(Node, slot, metadata={"labels": {"a": "b"}}),
         lambda: patch(Group, "pool", spec={"maxSize": 1}),
         lambda: patch(Group, "pool", metadata={"labels": {"a": "b"}}),
         lambda: patch(ScheduledMachine, "bridge-schedule", spec={"schedule": {"enabled": False}}),
@@ -117,7 +124,6 @@ def test_token_can_do_only_what_the_switches_do(cluster, pool, token):
         lambda: token.list(Secret, OPERATOR_NAMESPACE),
         lambda: token.list(Pod),
         lambda: token.list(Job, namespace),
-        lambda: patch(Node, slot, spec={"paused": True}),
         lambda: token.delete(Group, "pool", namespace),
     ]
     for attack in denied_by_rbac:

@@ -12,12 +12,13 @@ from homelab_autoscaler.install.permissions import WEB_ACCOUNT
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime.client.patch import MergePatch, merge
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300), pytest.mark.requirement("SEC-215")]
 
 INFRA = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}"
 SCHEDULES = f"/apis/{fivespot.GROUP}/v1beta1/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
-CLAIM, POOL = f"{INFRA}/nodeclaims/web-claim", f"{INFRA}/groups/pool"
+CLAIM, POOL, SLOT = f"{INFRA}/nodeclaims/web-claim", f"{INFRA}/groups/pool", f"{INFRA}/nodes/web-kept"
 ENABLED, DISABLED, RECLAIMED = (f"{SCHEDULES}/web-{name}" for name in ("enabled", "disabled", "reclaimed"))
 NEW_OBJECTS = {
     "nodeclaims": claim_body("web-new", "web-slot"),
@@ -37,18 +38,20 @@ ALLOWED = [
     ("nodereclaims", {"spec": {"reason": "games"}}),
     (CLAIM, {"spec": {"expiresAt": "2099-01-01T00:00:00Z"}, **annotate(names.ANNOTATION_END_REASON, "DeletedByHand")}),
     (POOL, annotate(Freeze.annotation, "2099-01-01T00:00:00Z")),
+    (SLOT, annotate(KeepOff.annotation, "{}")),
     (ENABLED, annotate(fivespot.ANNOTATION_OVERRIDE)),
     (RECLAIMED, {"spec": {"enabled": True}, **annotate(fivespot.ANNOTATION_RECLAIM_DISABLED, None)}),
 ]
 DENIED = [
-    *((target, change) for target in (*NEW_OBJECTS, CLAIM, POOL, ENABLED) for change in (OWNED, HELD, LABELLED)),
-    *((target, annotate(names.ANNOTATION_FORCE_DRAIN)) for target in ("nodeclaims", CLAIM, POOL)),
+    *((target, change) for target in (*NEW_OBJECTS, CLAIM, POOL, SLOT, ENABLED) for change in (OWNED, HELD, LABELLED)),
+    *((target, annotate(names.ANNOTATION_FORCE_DRAIN)) for target in ("nodeclaims", CLAIM, POOL, SLOT)),
     *((target, {"spec": {"drainTimeout": "0s"}}) for target in ("nodeclaims", CLAIM)),
     ("nodeclaims", {"spec": {"request": {"call": "IncreaseSize"}}}),
     ("nodereclaims", {"spec": {"scheduledMachine": "other"}}),
     ("nodereclaims", {"spec": {"nodeUid": "other"}}),
     (CLAIM, annotate(names.ANNOTATION_END_REASON, "KillSwitch")),
     (POOL, {"spec": {"maxSize": 77}}),
+    (SLOT, {"spec": {"startupPodSpec": {"image": "other"}}}),
     (ENABLED, {"spec": {"enabled": False}}),
     (ENABLED, annotate(fivespot.ANNOTATION_RECLAIM_DISABLED)),
     (DISABLED, {"spec": {"enabled": True}}),
@@ -59,7 +62,7 @@ DENIED = [
 
 
 @pytest.fixture
-def thief(cluster, webhook_down):
+def thief(cluster, pool, webhook_down):
     """The ServiceAccount's client. The operator does not get the role for requesting its token."""
     component = ROOT / "config/components/web-ui-forward-auth"
     bodies = [
@@ -68,6 +71,7 @@ def thief(cluster, webhook_down):
     cluster.apply_objects([body for body in bodies if body["metadata"]["name"] == WEB_ACCOUNT])
     admin = cluster.plane.client
     create_claim(cluster.client, "web-claim", "web-slot")
+    pool.create_slot("web-kept", "web-kept")
     for path in (ENABLED, DISABLED, RECLAIMED):
         name = path.rpartition("/")[2]
         metadata = {
@@ -83,7 +87,7 @@ def thief(cluster, webhook_down):
         }
         admin.create(SCHEDULES, body)
     yield cluster.plane.api(f"system:serviceaccount:{OPERATOR_NAMESPACE}:{WEB_ACCOUNT}")
-    for path in (CLAIM, ENABLED, DISABLED, RECLAIMED):
+    for path in (CLAIM, SLOT, ENABLED, DISABLED, RECLAIMED):
         admin.delete(path)
 
 
@@ -115,7 +119,7 @@ def test_token_has_no_other_permissions(cluster, thief):
 
     writes = {
         "groups": ["patch"],
-        "nodes": [],
+        "nodes": ["patch"],
         "nodeclaims": ["create", "delete", "force", "patch"],
         "nodereclaims": ["create", "delete", "reclaim"],
         "scheduledmachines": ["patch"],

@@ -15,7 +15,7 @@ from homelab_autoscaler.power.transport.mqtt_client import close_client, new_cli
 
 GUIDE = "guides/home-assistant.md"
 PASSWORDS = {"homelab-autoscaler": "s3cret-pw-7", "home-assistant": "ha", "zigbee2mqtt": "z2m"}
-ALL_SWITCHES = ("--switch=keep-on", "--switch=reclaim", "--switch=freeze")
+ALL_SWITCHES = ("--switch=keep-on", "--switch=keep-off", "--switch=reclaim", "--switch=freeze")
 _TIMEOUT = 90
 
 
@@ -136,7 +136,7 @@ class Observer:
         return json.loads(retained.get(config["state_topic"], "{}"))
 
     def until_state(self, name, **values):
-        expected = {key.replace("keep_on", "keep-on"): value for key, value in values.items()}
+        expected = {key.replace("keep_o", "keep-o"): value for key, value in values.items()}
         self.until(lambda: (state := self.state(name)) and expected.items() <= state.items())
 
     def command_topic(self, name, switch):

@@ -21,6 +21,7 @@ from homelab_autoscaler.actions.errors import ActionError, InvalidInputError
 from homelab_autoscaler.cli.connection import connected
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.web.controls.bodies import ClaimBody
 from homelab_autoscaler.web.controls.targets import ScheduleTarget
 from homelab_autoscaler.web.endpoints import openapi
@@ -74,10 +75,16 @@ def add_pod(homelab, machine):
 @pytest.mark.parametrize(
     ("key", "labels"),
     [
-        ("machine/homelab/rack-1", ["Power off (release)…", "Reclaim…"]),  # Cluster Autoscaler has claimed it.
-        ("machine/homelab/rack-2", [*POWER_ON, "Power off (release)…", "Reclaim…"]),  # A user has claimed it.
-        ("machine/homelab/rack-4", [*POWER_ON, "Reclaim…"]),
-        ("machine/homelab/desk-1", [*POWER_ON, "Reclaim…", "Open the schedule…", "Skip the next window…"]),
+        (
+            "machine/homelab/rack-1",
+            ["Power off (release)…", "Keep off…", "Reclaim…"],
+        ),  # Cluster Autoscaler has claimed it.
+        (
+            "machine/homelab/rack-2",
+            [*POWER_ON, "Power off (release)…", "Keep off…", "Reclaim…"],
+        ),  # A user has claimed it.
+        ("machine/homelab/rack-4", [*POWER_ON, "Keep off…", "Reclaim…"]),
+        ("machine/homelab/desk-1", [*POWER_ON, "Keep off…", "Reclaim…", "Open the schedule…", "Skip the next window…"]),
         ("machine/homelab/desk-2", ["Return"]),
         ("pool/homelab/rack", ["Freeze…"]),
     ],
@@ -113,6 +120,26 @@ def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, 
     alice.submit(alice.menu("machine", page)["Until released"])
     (changed,) = claims(homelab, machine)
     assert (changed["metadata"]["uid"], changed["spec"].get("expiresAt")) == (created["metadata"]["uid"], None)
+
+
+def test_keep_off_lasts_until_a_time_or_until_it_is_undone(homelab, alice, machine):
+    def stored():
+        return json.loads(get(homelab, "Node", machine)["metadata"].get("annotations", {}).get(KeepOff.annotation, "0"))
+
+    key, end = (
+        f"machine/homelab/{machine}",
+        format_time((datetime.now(UTC) + timedelta(hours=3)).replace(microsecond=0)),
+    )
+    alice.submit(alice.open_form(alice.menu(key)["Keep off…"])[1], until=end)
+    assert stored() == {"by": ALICE, "until": end}
+    assert f"kept off by {ALICE} until" in alice.get(f"/dashboard/machines/homelab/{machine}").text
+    alice.submit(alice.open_form(alice.menu(key)["Change the keep-off…"])[1], until=end, no_end="true")
+    assert stored() == {"by": ALICE}
+    alice.submit(alice.menu(key)["Undo the keep-off"])
+    assert not stored()
+    alice.act(f"machines/homelab/{machine}/keep-off")
+    assert "no longer kept off" in alice.submit(alice.menu(key)["1 h"]).text
+    assert (bool(stored()), len(claims(homelab, machine))) == (False, 1)
 
 
 def test_form_shows_its_time_zone_and_keeps_the_values_after_an_error(homelab, alice, machine):

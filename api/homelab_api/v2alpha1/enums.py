@@ -212,6 +212,7 @@ class Reason(StrEnum):
     DELETED_BY_HAND = "DeletedByHand"
     SCHEDULE_ENDED = "ScheduleEnded"
     KILL_SWITCH = "KillSwitch"
+    KEPT_OFF = "KeptOff"
     UPS_SHED = "UpsShed"
     EXPIRED = "Expired"
     IDLE = "Idle"

@@ -77,6 +77,35 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: homelab-autoscaler-home-assistant-keep-off
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+rules:
+- apiGroups:
+  - infra.homecluster.dev
+  resources:
+  - nodes
+  verbs:
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: homelab-autoscaler-home-assistant-keep-off
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: homelab-autoscaler-home-assistant-keep-off
+subjects:
+- kind: ServiceAccount
+  name: homelab-autoscaler-home-assistant
+  namespace: homelab-autoscaler-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: homelab-autoscaler-home-assistant-reclaim
   labels:
     app.kubernetes.io/name: homelab-autoscaler

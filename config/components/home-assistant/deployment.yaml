@@ -81,6 +81,7 @@ spec:
             - --namespace=homelab-pools
             - --broker=mqtt://mqtt.example
             - --switch=keep-on
+            - --switch=keep-off
             - --switch=reclaim
             - --switch=freeze
             - --freeze-duration=4h

@@ -23,6 +23,7 @@ spec:
       - UPDATE
       resources:
       - groups
+      - nodes
       - nodeclaims
       - nodereclaims
       scope: '*'
@@ -95,6 +96,14 @@ spec:
       variables.old.spec && variables.changed.all(key, key in ['infra.homecluster.dev/freeze']))
     message: the ServiceAccount homelab-autoscaler-home-assistant can change only the annotation infra.homecluster.dev/freeze
       of a pool
+    reason: Forbidden
+  - expression: request.operation != 'UPDATE' || request.resource.resource != 'nodes' || (dyn(object.metadata).all(key,
+      key in ['annotations', 'generation', 'managedFields', 'resourceVersion'] || key in dyn(oldObject.metadata)
+      && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in ['annotations',
+      'generation', 'managedFields', 'resourceVersion'] || key in dyn(object.metadata)) && variables.new.spec ==
+      variables.old.spec && variables.changed.all(key, key in ['infra.homecluster.dev/keep-off']))
+    message: the ServiceAccount homelab-autoscaler-home-assistant can change only the annotation infra.homecluster.dev/keep-off
+      of a slot
     reason: Forbidden
   - expression: request.operation != 'UPDATE' || request.resource.resource != 'scheduledmachines' || (dyn(object.metadata).all(key,
       key in ['annotations', 'generation', 'managedFields', 'resourceVersion'] || key in dyn(oldObject.metadata)

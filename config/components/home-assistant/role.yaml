@@ -119,6 +119,37 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
+  name: homelab-autoscaler-home-assistant-keep-off
+  namespace: homelab-pools
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+rules:
+- apiGroups:
+  - infra.homecluster.dev
+  resources:
+  - nodes
+  verbs:
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: homelab-autoscaler-home-assistant-keep-off
+  namespace: homelab-pools
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: homelab-autoscaler-home-assistant-keep-off
+subjects:
+- kind: ServiceAccount
+  name: homelab-autoscaler-home-assistant
+  namespace: homelab-autoscaler-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
   name: homelab-autoscaler-home-assistant-reclaim
   namespace: homelab-pools
   labels:

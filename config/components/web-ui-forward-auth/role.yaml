@@ -45,6 +45,13 @@ rules:
 - apiGroups:
   - infra.homecluster.dev
   resources:
+  - nodes
+  - groups
+  verbs:
+  - patch
+- apiGroups:
+  - infra.homecluster.dev
+  resources:
   - nodereclaims
   verbs:
   - create
@@ -54,12 +61,6 @@ rules:
   - 5spot.finos.org
   resources:
   - scheduledmachines
-  verbs:
-  - patch
-- apiGroups:
-  - infra.homecluster.dev
-  resources:
-  - groups
   verbs:
   - patch
 - apiGroups:

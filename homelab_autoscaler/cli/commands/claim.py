@@ -1,7 +1,9 @@
-"""The `claim` and `unclaim` commands, which request and release a machine manually."""
+"""The `claim`, `unclaim` and `keep-off` commands, which request and release a machine manually."""
 
 from __future__ import annotations
 
+import sys
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
@@ -16,8 +18,9 @@ from homelab_api.v2alpha1 import (
     NodeClaim,
     SlotCondition,
 )
-from homelab_autoscaler.actions import claims, pool_claims
+from homelab_autoscaler.actions import claims, keep_offs, pool_claims
 from homelab_autoscaler.actions.errors import ClosedWindowError, NotClaimedError
+from homelab_autoscaler.actions.pods import find_waking_pod
 from homelab_autoscaler.actions.times import parse_future_time
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.cli.app import single_command_app
@@ -29,7 +32,7 @@ from homelab_autoscaler.cli.connection import (
     complete_pools,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.errors import CommandError, UsageError, warn
 from homelab_autoscaler.cli.wait import (
     Goal,
     TimeoutOption,
@@ -39,6 +42,9 @@ from homelab_autoscaler.cli.wait import (
     print_outcome,
     wait_seconds,
 )
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
+from homelab_autoscaler.slot.keep_off import find_keep_off
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -79,10 +85,10 @@ def claim(
     If the claim fails, for example in a power cut, the operator claims the machine again.
 
     With --for or --until, the claim expires automatically and is not renewed. If you have already claimed the machine,
-    the command changes when that claim expires.
+    the command changes when that claim expires. If you name a machine that is kept off, the keep-off ends.
 
     With --pool, your existing claims are extended if necessary, but not shortened. If a machine cannot be claimed, for
-    example because it is paused or reclaimed, the command claims the others and then exits with code 1.
+    example because it is kept off or reclaimed, the command claims the others and then exits with code 1.
 
     Examples:
         # Power on a machine and wait until it can accept pods
@@ -191,6 +197,9 @@ def unclaim(
     force: Annotated[
         bool, typer.Option("--force", help="Delete pods that cannot be evicted, even past a PodDisruptionBudget.")
     ] = False,
+    yes: Annotated[
+        bool, typer.Option("--yes", "-y", help="Do not ask, even if a pod would wake a machine again.")
+    ] = False,
     wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are off, and show progress.")] = False,
     timeout: TimeoutOption = None,
     kubeconfig: KubeconfigOption = None,
@@ -199,8 +208,8 @@ def unclaim(
 ) -> None:
     """Release the active claims of machines. The operator drains the machines and powers them off.
 
-    A pending pod, Cluster Autoscaler or a schedule may claim a machine again. A claim that was shed in a power cut is
-    not restored.
+    A pending pod, Cluster Autoscaler or a schedule may claim a machine again. To prevent that, use `keep-off`. A claim
+    that was shed in a power cut is not restored.
 
     With --pool, a machine stays on if a pod or its schedule needs it, or if you have claimed it by name.
 
@@ -223,7 +232,7 @@ def unclaim(
             apply_to_each(cluster, _list_pool(cluster, pool), partial(_release_pool_claim, cluster), seconds)
         else:
             targets = [_find_claim_or_slot(cluster, name) for name in machines or ()]
-            apply_to_each(cluster, targets, partial(_release, cluster, force=force), seconds)
+            apply_to_each(cluster, targets, partial(_release, cluster, force=force, ask=not (yes or force)), seconds)
 
 
 def _release_pool_claim(cluster: Cluster, slot: Node) -> Goal | None:
@@ -245,14 +254,31 @@ def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
     return cluster.select_one(name, active) if active else cluster.find(Node, name)
 
 
-def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal | None:
+def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool, ask: bool) -> Goal | None:
+    slot = claims.find_slot(cluster.client, target)
+    if slot and _offer_keep_off(cluster, slot, ask=ask):
+        return _keep_off(cluster, None, slot)
     try:
         print_outcome(claims.release(actor_for(cluster), target, force=force))
     except NotClaimedError as error:
         explain = cluster.command("explain", target.name)
         raise CommandError(f"{error} If it is still on, run `{explain}` to see why.") from error
-    slot = claims.find_slot(cluster.client, target)
     return machine_goal(slot, "off", _is_off) if slot else None
+
+
+def _offer_keep_off(cluster: Cluster, slot: Node, *, ask: bool) -> bool:
+    """Warn of a pod that would wake the machine again, and return whether the user wants to keep it off instead."""
+    if not (pod := find_waking_pod(actor_for(cluster), slot)):
+        return False
+    command = cluster.command("keep-off", slot.name)
+    warn(f"pod {pod} needs {slot.name}, and would wake it again. To prevent that, run `{command}`.")
+    if not (ask and sys.stdin.isatty()):
+        return False
+    if typer.confirm(f"Keep {slot.name} off until you undo that?", err=True):
+        return True
+    if not typer.confirm(f"Power off {slot.name} anyway?", err=True):
+        raise CommandError(f"canceled. {slot.name} was not released.")
+    return False
 
 
 def _is_off(machine: MachineObjects) -> bool:
@@ -261,7 +287,7 @@ def _is_off(machine: MachineObjects) -> bool:
     Raises:
         CommandError: The machine stays on until a user acts.
     """
-    if machine.claim is not None and machine.claim.wants_machine:
+    if machine.claim is not None and machine.claim.wants_machine and not find_keep_off(machine.slot, machine.at):
         raise CommandError(f'it has a new claim, "{machine.claim.name}"')
     status = machine.slot.status
     if status.display_status is DisplayStatus.RECLAIMED:
@@ -273,3 +299,70 @@ def _is_off(machine: MachineObjects) -> bool:
 
 
 unclaim_app = single_command_app(unclaim)
+
+
+def keep_off(
+    machines: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="[MACHINE]...", help="Names of the machines.", autocompletion=complete_machines),
+    ] = None,
+    *,
+    pool: Annotated[
+        str | None,
+        typer.Option("--pool", metavar="POOL", help="Act on all machines of this pool.", autocompletion=complete_pools),
+    ] = None,
+    duration: Annotated[
+        str | None, typer.Option("--for", metavar="DURATION", help="End the keep-off after this time, for example 8h.")
+    ] = None,
+    until: Annotated[
+        str | None,
+        typer.Option(metavar="TIME", help="End the keep-off at this local time (07:00) or RFC 3339 timestamp."),
+    ] = None,
+    undo: Annotated[bool, typer.Option("--undo", help="End the keep-off now.")] = False,
+    wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are off, and show progress.")] = False,
+    timeout: TimeoutOption = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
+) -> None:
+    """Power off machines as `unclaim` does, and let no pod, schedule or other source power them on again.
+
+    Without --for or --until, this lasts until you undo it or run `claim` with the name of the machine.
+
+    Examples:
+        # Keep a machine off for the night
+        homelab-autoscaler keep-off gpu-1 --until 07:00
+
+        # Let pods and schedules power it on again
+        homelab-autoscaler keep-off gpu-1 --undo
+    """
+    _check_targets(machines, pool)
+    seconds = wait_seconds(timeout, wait=wait)
+    if undo and (seconds or duration is not None or until is not None):
+        raise UsageError("--undo cannot be used with --for, --until, --wait or --timeout")
+    with open_cluster(kubeconfig, context, namespace) as cluster:
+        slots = _list_pool(cluster, pool) if pool else [cluster.find(Node, name) for name in machines or ()]
+        end = _parse_expiry(duration, until, cluster.clock.now())
+        apply_to_each(
+            cluster, slots, partial(_undo_keep_off, cluster) if undo else partial(_keep_off, cluster, end), seconds
+        )
+
+
+def _keep_off(cluster: Cluster, until: datetime | None, slot: Node) -> Goal:
+    print_outcome(keep_offs.keep_off(replace(actor_for(cluster), name=_username(cluster)), slot, until))
+    return machine_goal(slot, "off", _is_off)
+
+
+def _undo_keep_off(cluster: Cluster, slot: Node) -> None:
+    print_outcome(keep_offs.undo_keep_off(actor_for(cluster), slot))
+
+
+def _username(cluster: Cluster) -> str:
+    """Return the name under which the API server knows the user, or "" if it does not tell."""
+    try:
+        return cluster.client.create_json(SelfSubjectReview, {}, namespace=None).status.user_info.username
+    except ApiError:
+        return ""
+
+
+keep_off_app = single_command_app(keep_off)

@@ -105,13 +105,21 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
         return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
     if release.reason is Reason.UPS_SHED:
         _shed(deps, snapshot, claim)
+    elif release.reason is Reason.KEPT_OFF:
+        _end_kept_off(deps, snapshot, claim)
     elif not _has_uncached_cordon(deps.uncached_snapshots, snapshot, claim):
         _expire(deps, snapshot, claim)
     return deps.after_requeue_delay(snapshot.now)
 
 
 def ending_intent(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings, operator: OperatorState) -> Intent:
-    """Return whether the owning claim ends because it has expired or its pool is shed. This writes nothing."""
+    """Return whether the owning claim ends because of a keep-off, its expiry or the UPS. This writes nothing."""
+    if snapshot.keep_off and claim.wants_machine:
+        freeze = snapshot.freeze if snapshot.must_postpone_release(claim) else None
+        release = Release(
+            Reason.KEPT_OFF, f"the machine is {snapshot.keep_off.describe()}", freeze.message if freeze else ""
+        )
+        return Intent(release=release, recheck_at=freeze.until if freeze else None)
     expiry = expiry_intent(snapshot, claim)
     if expiry.due_release is None and claim_to_shed(snapshot, settings, operator) is not None:
         return Intent(release=Release(Reason.UPS_SHED, "the pool is shed because of a power cut"))
@@ -188,6 +196,21 @@ def _shed(deps: ControllerDependencies, cached: SlotSnapshot, claim: NodeClaim) 
         complete_shed(deps, current)
     else:
         deps.claim_factory.release(current, Reason.UPS_SHED)
+
+
+def _end_kept_off(deps: ControllerDependencies, cached: SlotSnapshot, claim: NodeClaim) -> None:
+    """End the claim of a machine that is kept off. As in `_expire`, a claim whose startup has not begun is completed.
+
+    The read is uncached, because the command `claim` creates its claim directly after it has ended the keep-off.
+    """
+    snapshot = deps.uncached_snapshots.read(*cached.key)
+    if snapshot is None or snapshot.keep_off is None or snapshot.must_postpone_release(claim):
+        return
+    if not claim.committed and claim.phase is ClaimPhase.PENDING:
+        message = f"the machine is {snapshot.keep_off.describe()}"
+        deps.claim_status.transition(claim, ClaimPhase.COMPLETED, Reason.KEPT_OFF, message)
+    else:
+        deps.claim_factory.release(claim, Reason.KEPT_OFF)
 
 
 def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:

@@ -10,13 +10,12 @@ from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode, Job
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, Reason
-from homelab_autoscaler.controllers.claim.active import pause_in_dry_run, reconcile_active
+from homelab_autoscaler.controllers.claim.active import ending_intent, pause_in_dry_run, reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
 from homelab_autoscaler.controllers.slot.takeover import replace_finalizer
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
-from homelab_autoscaler.lifecycle.intent import expiry_intent
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none, patch_metadata
 from homelab_autoscaler.slot.takeover import is_inherited_claim
 
@@ -56,7 +55,8 @@ class ClaimReconciler:
         elif claim.active:
             requeue_at = reconcile_active(deps, snapshot, claim)
             requeue_at = requeue_at or now + timedelta(seconds=deps.settings.idle_resync)
-            requeue_at = min(requeue_at, expiry_intent(snapshot, claim).recheck_at or requeue_at)
+            ending = ending_intent(snapshot, claim, deps.settings, deps.operator)
+            requeue_at = min(requeue_at, ending.recheck_at or requeue_at)
         else:
             requeue_at = reconcile_finished(deps, snapshot, claim)
         if requeue_at is None:

@@ -88,6 +88,8 @@ class WakeReconciler:
         self._batch_ends_at: float | None = None
         self._recorded: set[tuple[str, str, str]] = set()
         self._room_waits: Mapping[str, RoomWait] = {}
+        self._earlier: set[tuple[str, str, str]] = set()
+        """The events that were ever recorded for the pods that are still pending."""
         self._templates: set[str] | None = None
         """The templates whose pods affect the plan. None during a reconcile, when any pod may."""
 
@@ -129,7 +131,9 @@ class WakeReconciler:
             for slot in plan.powered_off:
                 complete_before_heartbeat_expires(deps, slot)
         delays = [deps.settings.idle_resync, *self._run_batch(plan)]
-        pending = (pod for pod in view.pods_on("") if pod.state.unschedulable_since)
+        pending = [pod for pod in view.pods_on("") if pod.state.unschedulable_since]
+        uids = {pod.uid for pod in pending}
+        self._earlier = {key for key in self._earlier if key[0] in uids}
         self._templates = {*map(template_key, pending), *(key for r in planner.records.values() for key in r.outcomes)}
         if planner.recheck_at is not None:
             delays.append((planner.recheck_at - deps.clock.now()).total_seconds())
@@ -196,15 +200,21 @@ class WakeReconciler:
             else:
                 log.info("claimed machine", slot=wake.slot.name, requested_by=wake.request.requested_by)
         for event in new_events[:_MAX_EVENTS_PER_BATCH]:
-            self._recorded.add(event.key)
-            is_warning = event.reason == events.NO_MACHINE_TO_WAKE
-            deps.recorder.event(
-                event.pod, "Warning" if is_warning else "Normal", event.reason, event.message, once=event.subject
-            )
+            self._record(event)
         if failure is not None:
             raise failure
         self._write_status(_WATCHING, len(plan.unserved))
         return [deps.settings.requeue_delay] if wakes or new_events[_MAX_EVENTS_PER_BATCH:] else []
+
+    def _record(self, event: _PodEvent) -> None:
+        # A blocker that comes back is reported again, so that the pod's latest event is true.
+        once = None if event.key in self._earlier and event.reason == events.NO_MACHINE_TO_WAKE else event.subject
+        self._recorded.add(event.key)
+        self._earlier.add(event.key)
+        is_warning = event.reason == events.NO_MACHINE_TO_WAKE
+        self._deps.recorder.event(
+            event.pod, "Warning" if is_warning else "Normal", event.reason, event.message, once=once
+        )
 
     def _pod_events(self, plan: WakePlan) -> Iterator[_PodEvent]:
         for pod, claim in plan.waiting:
@@ -217,7 +227,8 @@ class WakeReconciler:
             message = f"would wake machine {wake.slot.name} for this pod; the operator is in dry-run mode"
             yield from (_PodEvent(pod, DRY_RUN, wake.slot.uid, message) for pod in wake.pods)
         for pod, reason in plan.unserved:
-            yield _PodEvent(pod, events.NO_MACHINE_TO_WAKE, "", f"no machine can be woken for this pod: {reason}")
+            message = f"no machine can be woken for this pod: {reason}"
+            yield _PodEvent(pod, events.NO_MACHINE_TO_WAKE, plan.blockers[pod.key], message)
 
     def _predict(self, plan: WakePlan) -> None:
         """Let the slot controller report the claims that a real run would create."""

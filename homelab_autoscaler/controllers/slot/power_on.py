@@ -131,10 +131,11 @@ def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
 def leave_to_owner(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Drain the node as for a shutdown, then create a PowerButton reclaim, which ends the claim."""
     ctx, claim = TransitionContext(deps, snapshot), snapshot.owning_claim
+    can_be_claimed = not (snapshot.slot.deleting or snapshot.keep_off)
     if claim is not None and claim.active:
         if power_on.has_outlived_claim(snapshot, deps.settings):
             return CONTINUE  # The claim controller completes the claim first.
-    elif deps.operator.schedules.is_claim_due(snapshot.schedules, snapshot.now) and not snapshot.slot.deleting:
+    elif can_be_claimed and deps.operator.schedules.is_claim_due(snapshot.schedules, snapshot.now):
         return CONTINUE
     if current_drain_start(snapshot) is None and not _is_chosen_uncached(ctx, Alternative.LEAVE_TO_OWNER):
         return stop_and_requeue(deps, snapshot)
@@ -168,7 +169,7 @@ def keep_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Create the expiring claim of `manualPowerOn.keepFor`. Until that is possible, the guard keeps the machine on."""
     ctx, slot = TransitionContext(deps, snapshot), snapshot.slot
     until = power_on.kept_on_until(snapshot, power_on.current_record(snapshot, deps.settings))
-    if until is None or snapshot.power is PowerState.OFF or is_under_test(slot):
+    if until is None or snapshot.power is PowerState.OFF or is_under_test(slot) or snapshot.keep_off:
         return CONTINUE
     predecessor_uid = ctx.claim.uid if ctx.claim and ctx.claim.active else ""
     if predecessor_uid and power_on.has_outlived_claim(snapshot, deps.settings):

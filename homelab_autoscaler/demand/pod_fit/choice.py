@@ -51,6 +51,7 @@ class Choice:
         wake: The machines to wake, the most urgent first, each with its pods. The first pod is the one to name.
         placed: The machine of each pod that has one, including the machines that were already requested.
         unplaced: For each other pod, a message that says why no machine can take it.
+        blockers: For each of those pods, the part of the message whose change is worth a new event.
         pinned: For each pod that is tied to one machine, that machine.
         rejected: For the explained pod, why it is not placed on each other machine.
         depends_on_other_pods: Whether an unplaced pod may get a machine when another pod starts or ends.
@@ -59,6 +60,7 @@ class Choice:
     wake: dict[str, list[PodSummary]] = field(default_factory=dict)
     placed: dict[str, str] = field(default_factory=dict)
     unplaced: dict[str, str] = field(default_factory=dict)
+    blockers: dict[str, str] = field(default_factory=dict)
     pinned: dict[str, str] = field(default_factory=dict)
     rejected: dict[str, Rejection] = field(default_factory=dict)
     depends_on_other_pods: bool = False
@@ -124,6 +126,7 @@ def _choose(
             choice.rejected = {other.name: fleet.why_not(entry, item, i, packing) for i, other in others}
         if item not in packing.machine_of:
             choice.unplaced[entry.pod.key] = fleet.why_unplaced(entry, item, packing)
+            choice.blockers[entry.pod.key] = fleet.describe_blockers(entry)
             choice.depends_on_other_pods |= bool(item.candidates) and item.topology.is_constrained
             continue
         machine = fleet.machines[packing.machine_of[item]]
@@ -147,6 +150,7 @@ class _Fleet:
         self.index = RoomIndex([*rooms, *(room for room in other_nodes if room.name not in node_names)])
         self._all = (1 << len(machines)) - 1
         self._usable = union(1 << position for position, machine in enumerate(machines) if not machine.obstacle)
+        self._blocked = union(1 << i for i, m in enumerate(machines) if m.obstacle and m.obstacle.is_blocker)
         self._slots = _by_name(machine.name for machine in machines)
         self._pools = _by_name(machine.pool for machine in machines)
         self._fitting = cache(self.index.candidates)
@@ -181,11 +185,24 @@ class _Fleet:
             requested = " and ".join(f'{key}="{abbreviate(annotations[key])}"' for key in keys if key in annotations)
             return f"no machine with wake on demand matches {requested}" if requested else "the pools have no machines"
         fitting, selected = self._fitting(entry.needs) & allowed, self.index.selected(entry.needs.rules) & allowed
-        groups = (item.candidates, fitting & ~item.candidates, selected & ~fitting, allowed & ~selected)
+        blocked = fitting & self._blocked
+        groups = (
+            blocked,
+            item.candidates,
+            fitting & ~item.candidates & ~blocked,
+            selected & ~fitting,
+            allowed & ~selected,
+        )
         positions = list(islice(chain.from_iterable(map(members, groups)), _MAX_LISTED_MACHINES))
         reasons = [f"{self.machines[i].name} {self.why_not(entry, item, i, packing).message}" for i in positions]
         unlisted = allowed.bit_count() - len(positions)
         return "; ".join([*reasons, *([f"{unlisted} more cannot take the pod either"] if unlisted else [])])
+
+    def describe_blockers(self, entry: PendingPod) -> str:
+        """Return what blocks the first machines that could otherwise take the pod, or ""."""
+        blocked = members(self._fitting(entry.needs) & self._annotated(entry.pod) & self._blocked)
+        machines = (self.machines[i] for i in islice(blocked, _MAX_LISTED_MACHINES))
+        return "; ".join(f"{machine.name} {machine.obstacle.message}" for machine in machines if machine.obstacle)
 
     def why_not(self, entry: PendingPod, item: Item, position: int, packing: Packing) -> Rejection:
         """Return why the pod is not placed on a machine."""

@@ -28,6 +28,8 @@ class RejectionCause(Enum):
     MAX_SIZE = auto()
     NO_WAKE_ON_DEMAND = auto()
     FROZEN = auto()
+    BLOCKED = auto()
+    """A reclaim, a keep-off, a power cut or a kill switch."""
     BACKOFF = auto()
     ALREADY_ON = auto()
     UNAVAILABLE = auto()
@@ -47,3 +49,8 @@ class Rejection(NamedTuple):
 
     cause: RejectionCause
     message: str
+
+    @property
+    def is_blocker(self) -> bool:
+        """Whether something outranks all wakes of the machine. The event of a pending pod always names that."""
+        return self.cause in {RejectionCause.FROZEN, RejectionCause.BLOCKED}

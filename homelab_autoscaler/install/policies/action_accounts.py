@@ -24,6 +24,7 @@ from homelab_autoscaler.install.policies.builder import (
 )
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -67,14 +68,21 @@ def action_account_policy(
         ("CREATE", "nodeclaims"): (_is_manual_claim(claim_annotations), "create only a plain manual claim"),
         ("UPDATE", "nodeclaims"): (_releases_or_extends(), "change only the expiry and the end reason of a claim"),
         ("CREATE", "nodereclaims"): (_is_manual_reclaim(), "set only the slot and the reason of a reclaim"),
-        ("UPDATE", "groups"): (_freezes(), f"change only the annotation {Freeze.annotation} of a pool"),
+        ("UPDATE", "groups"): (
+            _annotates(Freeze.annotation),
+            f"change only the annotation {Freeze.annotation} of a pool",
+        ),
+        ("UPDATE", "nodes"): (
+            _annotates(KeepOff.annotation),
+            f"change only the annotation {KeepOff.annotation} of a slot",
+        ),
         ("UPDATE", "scheduledmachines"): (
             _returns_or_annotates(schedule_annotations),
             "only enable a schedule that a reclaim disabled" + (", or override it" if overrides_schedules else ""),
         ),
     }
     requests = [
-        resource_rule(names.GROUP, "groups", "nodeclaims", "nodereclaims"),
+        resource_rule(names.GROUP, "groups", "nodes", "nodeclaims", "nodereclaims"),
         resource_rule(fivespot.GROUP, "scheduledmachines"),
     ]
     if only_manual_claims:
@@ -139,10 +147,10 @@ def _is_manual_reclaim() -> str:
     )
 
 
-def _freezes() -> str:
+def _annotates(annotation: str) -> str:
     return (
         f"{changes_only_metadata('annotations')} && {_NEW_SPEC} == {_OLD_SPEC} && "
-        f"{_has_only('variables.changed', [Freeze.annotation])}"
+        f"{_has_only('variables.changed', [annotation])}"
     )
 
 

@@ -48,6 +48,7 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
     if (
         not _is_new_slot(snapshot)
+        or snapshot.keep_off
         or protected_node(inputs)
         or inputs.operator.schedule_objection(snapshot, None)  # The schedule would release the claim at once.
         or snapshot.group is None

@@ -20,6 +20,13 @@ def claim_expired(inputs: GuardInput) -> Blocked | None:
     return Blocked.without_condition("Expired", "the claim has expired", Effect.CANCEL)
 
 
+def kept_off(inputs: GuardInput) -> Blocked | None:
+    """Do not start a machine that a user keeps off. Its claim is about to be released."""
+    if (keep_off := inputs.snapshot.keep_off) is None:
+        return None
+    return Blocked.without_condition("KeptOff", f"the machine is {keep_off.describe()}", Effect.CANCEL, keep_off.until)
+
+
 def never_powers_on(inputs: GuardInput) -> Blocked | None:
     """Do not start a machine for a claim that only keeps it on, for example after a manual power-on."""
     claim = inputs.snapshot.owning_claim

@@ -53,6 +53,7 @@ GUARDS: Final = (
     Guard(common.previous_controller, BOTH, when_shed=KEEPS_CLAIM),
     Guard(common.no_longer_requested, BOTH),
     Guard(startup.claim_expired, STARTUP),
+    Guard(startup.kept_off, STARTUP),
     Guard(startup.never_powers_on, STARTUP),
     Guard(shutdown.still_requested, SHUTDOWN, alternative=Alternative.HAND_OVER),
     Guard(common.frozen, BOTH, when_shed=KEEPS_CLAIM),

@@ -24,6 +24,7 @@ from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, obse
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.slot.device_conflicts import find_lost_device
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
+from homelab_autoscaler.slot.keep_off import find_keep_off
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -209,7 +210,8 @@ def build_view(
             ranks[slot.name] = slot_rank(slot, availability.node, now, settings, is_running=is_handover)
         elif not any(claim.wants_machine for claim in visible):
             unavailable[slot.name] = reason
-            change_times.append(exhaustion_ends_at(slot, now, settings))
+            keep_off = find_keep_off(slot, now)
+            change_times += [exhaustion_ends_at(slot, now, settings), keep_off.until if keep_off else None]
     change_times.extend(lock_expiry_times(free, now, settings))  # A slot lock affects the order of `free`.
     instances = _instances_by_id(index, active_claims, failed_boots)
     return GroupView(

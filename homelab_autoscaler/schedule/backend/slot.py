@@ -369,7 +369,9 @@ def plan_return(
         return None, None
     status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.node_name, snapshot.now)
     status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
-    return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=window_requests_machine)
+    # Without a claim, the returned machine would be powered off while its owner uses it.
+    gets_claim = window_requests_machine and snapshot.keep_off is None
+    return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=gets_claim)
 
 
 def _release_reason(cause: RemovalCause) -> Reason:

@@ -52,6 +52,7 @@ _FIXES: Final = {
     RejectionCause.FROZEN: "Run `homelab-autoscaler unfreeze POOL`",
     RejectionCause.BACKOFF: "Find out why those pods did not run. To skip the wait, claim the machine",
     RejectionCause.ALREADY_ON: "Fix what the scheduler reports",
+    RejectionCause.BLOCKED: "For the fix, run `{explain}`",
     RejectionCause.UNAVAILABLE: "For the fix, run `{explain}`",
 }
 """The other causes need no fix, or their message already contains it."""

@@ -28,7 +28,7 @@ from homelab_autoscaler.claim.manual_request import carries_request, find_claim_
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
 from homelab_autoscaler.claim.sources import ADOPTION, SCHEDULE, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
-from homelab_autoscaler.demand.idle import is_released_when_idle
+from homelab_autoscaler.demand.idle import is_released_when_idle, stored_need
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
@@ -93,8 +93,14 @@ def explain_slot(
     status = _current_status(snapshot, settings)
     summary = _summary(snapshot, status, settings)
     maintenance = maintenance_report(snapshot, settings, others)
-    next_step = _next_step_for_owner(snapshot, status) or _next_step(snapshot, status, closed_schedule)
-    deadlines = (*_deadlines(snapshot, status, settings), *pool_deadlines(snapshot, maintenance))
+    next_step = (
+        _next_step_for_owner(snapshot, status)
+        or _next_step_if_kept_off(snapshot, status)
+        or _next_step(snapshot, status, closed_schedule)
+    )
+    deadlines = [*_deadlines(snapshot, status, settings), *pool_deadlines(snapshot, maintenance)]
+    if snapshot.keep_off and snapshot.keep_off.until:
+        deadlines.append(Deadline(snapshot.keep_off.until, "The keep-off ends, and the machine can be claimed again."))
     return Explanation(
         namespace=snapshot.slot.namespace,
         name=snapshot.slot.name,
@@ -172,6 +178,8 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
 
 def _why_unclaimed(snapshot: SlotSnapshot) -> str:
     claim = snapshot.owning_claim
+    if snapshot.keep_off:
+        return f"it is {snapshot.keep_off.describe()}"
     if claim is None:
         return "its claim was shed in a power cut" if ShedClaim.read(snapshot.slot) else "it has no claim"
     if claim.wants_machine:
@@ -192,6 +200,17 @@ def _next_step_for_owner(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
     if snapshot.freeze is not None or not snapshot.is_recorded_as_owners or status not in _RELEASED_STATUSES:
         return ""
     return "Its owner powered it on, so the operator drains it, reclaims it for its owner and leaves it on."
+
+
+def _next_step_if_kept_off(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
+    """Return what happens to a machine that is kept off, or "" if it is the same as after any release."""
+    claim, keep_off = snapshot.owning_claim, snapshot.keep_off
+    if keep_off is None or status in {DisplayStatus.RECLAIMED, DisplayStatus.UNMANAGED}:
+        return ""
+    if claim is not None and claim.wants_machine:
+        when = " when the pool is no longer frozen" if snapshot.freeze else ""
+        return f"It is {keep_off.describe()}, so the operator releases its claim{when}."
+    return "No pod or schedule can power it on until the keep-off ends." if status is DisplayStatus.OFF else ""
 
 
 def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: ClosedSchedule | None) -> str:
@@ -331,8 +350,12 @@ def _claim_actions(
     snapshot: SlotSnapshot, status: DisplayStatus, commands: CommandBuilder, closed_schedule: ClosedSchedule | None
 ) -> Iterator[Action]:
     slot, claim = snapshot.slot, snapshot.owning_claim
-    if claim is not None and claim.wants_machine:
+    if snapshot.keep_off:
+        yield commands.suggest("Allow claims again", "keep-off", slot.name, "--undo")
+    elif claim is not None and claim.wants_machine:
         yield commands.suggest("Release the claim, which drains and powers off the machine", "unclaim", slot.name)
+        if stored_need(claim):
+            yield commands.suggest("Power it off, and let no pod wake it again", "keep-off", slot.name)
     elif ShedClaim.read(slot):
         yield commands.suggest("Leave the machine off after the power cut", "unclaim", slot.name)
     elif (cut := find_power_cut(snapshot.group)) and cut.forbids_claims:

@@ -126,6 +126,10 @@ class ClaimBody(_TimedBody):
     """Claim the machine even outside the windows of its schedule."""
 
 
+class KeepOffBody(_TimedBody):
+    """Without `for` and `until`, the machine is kept off until that is undone."""
+
+
 class FreezeBody(_TimedBody):
     """Either `for` or `until` is required. A freeze lasts at most 7 days."""
 

@@ -67,11 +67,12 @@ class PodPreview(JsonView):
 
 
 class Preview(NamedTuple):
-    """What an action would do now. `pods` is None if the action removes no pods."""
+    """What an action would do now. `pods` is None if it removes no pods. `warning` names a pod that would undo it."""
 
     target: Target
     offer: Offer
     pods: PodPreview | None
+    warning: str
 
 
 class _Result(NamedTuple):
@@ -94,7 +95,7 @@ class ActionRunner:
             with time_limit(self._source.clock, _TIME_LIMIT):
                 target = self._authorize(call, self._find(call))
                 offer = _require_offer(call, target)
-                return Preview(target, offer, self._preview_pods(call.user, offer))
+                return Preview(target, offer, self._preview_pods(call.user, offer), self._warn_of_wake(call, offer))
         except _FAILURES as error:
             raise _as_request_error(error) from error
 
@@ -164,6 +165,11 @@ class ActionRunner:
             return PodPreview((), 0, "you may not list pods")
         names = tuple(name for name in pods.names if user.may_list_pods(name.partition("/")[0]))
         return PodPreview(names, len(pods.names) - len(names), pods.incomplete)
+
+    def _warn_of_wake(self, call: ActionCall, offer: Offer) -> str:
+        pod = offer.waking_pod(Actor(self._source.client, self._source.clock)) if offer.waking_pod else ""
+        subject = f"Pod {pod}" if pod and call.user.may_list_pods(pod.partition("/")[0]) else "A pod"
+        return pod and f"{subject} needs {call.name}, and would wake it again."
 
     def _record(self, call: ActionCall, target: Target | None, result: str, *, is_rejected: bool) -> None:
         user, action, recorder = call.user.name, call.control.action, self._source.recorder

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import DisplayStatus, NodeClaim
-from homelab_autoscaler.actions import claims, freezes, reclaims, schedules
+from homelab_autoscaler.actions import claims, freezes, keep_offs, reclaims, schedules
 from homelab_autoscaler.actions.access import Action
 from homelab_autoscaler.actions.errors import ClosedWindowError, InvalidInputError
-from homelab_autoscaler.actions.pods import AffectedPods, pods_to_delete, pods_to_evict
+from homelab_autoscaler.actions.pods import AffectedPods, find_waking_pod, pods_to_delete, pods_to_evict
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
@@ -19,7 +19,14 @@ from homelab_autoscaler.schedule.slot_schedule import ignores_schedule
 from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.web.controls.bodies import ActionBody, ClaimBody, ExtendBody, FreezeBody, ReclaimBody
+from homelab_autoscaler.web.controls.bodies import (
+    ActionBody,
+    ClaimBody,
+    ExtendBody,
+    FreezeBody,
+    KeepOffBody,
+    ReclaimBody,
+)
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget, Target
 
 if TYPE_CHECKING:
@@ -51,6 +58,7 @@ class Offer(NamedTuple):
         label: A short imperative, such as "Power on".
         effect: What the action does, in sentences.
         removes: Lists the pods that the action removes. None if it removes none.
+        waking_pod: Finds the pod that would undo the action. See `find_waking_pod`.
         force: The machine's schedule is closed, so the request must set `force`.
         is_primary: The menu is highlighted and has this label.
         choices: Replaces the action's entries in the menu. Empty keeps them.
@@ -59,6 +67,7 @@ class Offer(NamedTuple):
     label: str
     effect: str
     removes: Callable[[Actor], AffectedPods] | None = None
+    waking_pod: Callable[[Actor], str] | None = None
     force: bool = False
     is_primary: bool = False
     choices: tuple[MenuChoice, ...] = ()
@@ -97,10 +106,12 @@ class Control(Generic[S, B]):
 
     def is_permitted(self, user: User, target: S) -> bool:
         """Return whether RBAC allows the user this action."""
-        # Changing the end of a claim is as powerful as releasing it.
-        if self.action is Action.CLAIM and isinstance(target, MachineTarget) and target.is_claimed_by_user:
-            return user.may(Action.CLAIM, target.obj) and user.may(Action.RELEASE, target.obj)
-        return user.may(self.action, target.obj)
+        actions = [self.action]
+        if self.action is Action.CLAIM and isinstance(target, MachineTarget):
+            # Changing the end of a claim is as powerful as releasing it.
+            actions += [Action.RELEASE] if target.is_claimed_by_user else []
+            actions += [Action.UNDO_KEEP_OFF] if target.keep_off else []
+        return all(user.may(action, target.obj) for action in actions)
 
 
 _DRAINED: Final = "The machine is drained, which respects PodDisruptionBudgets, and then powered off."
@@ -146,6 +157,7 @@ def _offer_claim(machine: MachineTarget) -> Offer | NotOffered:
     is_closed = schedule is not None and not schedule.state.is_open
     effect = "The machine stays on until its claim ends. Then it is drained and powered off."
     effect += _ENDS_WITH_WINDOW if schedule and not is_closed else ""
+    effect += " It is no longer kept off." if machine.keep_off else ""
     return Offer("Power on" if is_off else "Keep on", effect, force=is_closed, is_primary=is_off)
 
 
@@ -162,11 +174,35 @@ def _offer_release(machine: MachineTarget) -> Offer | NotOffered:
     if claim is not None:
         effect = f"The claim {claim.name}, requested by {describe_requester(claim)}, is deleted. {_DRAINED}"
         effect += " A pending pod, Cluster Autoscaler or a schedule may claim it again."
-        return Offer("Power off (release)", effect, lambda actor: pods_to_evict(actor, slot))
+        return Offer(
+            "Power off (release)",
+            effect,
+            lambda actor: pods_to_evict(actor, slot),
+            lambda actor: find_waking_pod(actor, slot),
+        )
     if ShedClaim.read(slot) or find_claim_to_renew(slot, machine.objects.claims):
         effect = "A power cut or a failed boot ended the machine's claim, and the operator plans to boot it again."
-        return Offer("Keep off (release)", f"{effect} This cancels that boot.")
+        return Offer("Cancel the boot (release)", f"{effect} This cancels that boot.")
     return NotOffered("has no claim to release")
+
+
+def _offer_keep_off(machine: MachineTarget) -> Offer | NotOffered:
+    if machine.obj.deleting:
+        return NotOffered("is being deleted")
+    label = "Change the keep-off" if machine.keep_off else "Keep off"
+    effect = "No pod, schedule or other source can power the machine on until the keep-off ends."
+    if machine.claim is None:
+        return Offer(label, effect)
+    return Offer(label, f"{_DRAINED} {effect}", lambda actor: pods_to_evict(actor, machine.obj))
+
+
+def _keep_off(actor: Actor, _: User, machine: MachineTarget, body: KeepOffBody) -> Outcome:
+    return keep_offs.keep_off(actor, machine.obj, body.end(actor.clock.now(), claims.MAX_CLAIM_DURATION))
+
+
+def _offer_undo_keep_off(machine: MachineTarget) -> Offer | NotOffered:
+    effect = "Pods, schedules and other sources can power the machine on again."
+    return Offer("Undo the keep-off", effect) if machine.keep_off else NotOffered("is not kept off")
 
 
 def _offer_reclaim(machine: MachineTarget) -> Offer | NotOffered:
@@ -286,6 +322,16 @@ def _offer_unfreeze(pool: PoolTarget) -> Offer | NotOffered:
 
 _IMMEDIATELY: Final = (MenuChoice(fields={}),)
 
+KEEP_OFF: Final = Control(
+    Action.KEEP_OFF,
+    MachineTarget,
+    "Power a machine off, and let nothing power it on again.",
+    KeepOffBody,
+    _offer_keep_off,
+    _keep_off,
+    subcommand="keep-off",
+)
+
 CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
     Control(
         Action.CLAIM,
@@ -310,6 +356,16 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         _offer_release,
         lambda actor, _, machine, __: claims.release(actor, machine.claim or machine.obj),
         subcommand="unclaim",
+    ),
+    KEEP_OFF,
+    Control(
+        Action.UNDO_KEEP_OFF,
+        MachineTarget,
+        "End the keep-off of a machine.",
+        ActionBody,
+        _offer_undo_keep_off,
+        lambda actor, _, machine, __: keep_offs.undo_keep_off(actor, machine.obj),
+        _IMMEDIATELY,
     ),
     Control(
         Action.RECLAIM,

@@ -37,6 +37,13 @@ def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize("seed", range(2))
+def test_keep_off_combined_with_other_features_keeps_every_guarantee(seed):
+    result = run_seed(seed, opt_in=True, keep_off=True)
+    assert not result.violations, result.timeline
+
+
+@pytest.mark.exhaustive
 def test_same_seed_gives_same_timeline():
     assert run_seed(1).timeline == run_seed(1).timeline
 

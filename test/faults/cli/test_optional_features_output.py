@@ -59,14 +59,6 @@ def test_expiry_names_the_pod_that_takes_the_machine_over(cluster, cli):
     assert "The claim expires, and the machine is drained and powered off." in cli("explain", "m")
 
 
-def test_unclaim_warns_that_pods_may_wake_the_machine_again(cluster, cli):
-    cluster.apply_group(wakeOnDemand={})
-    cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
-    cluster.create_pod("bare")
-    cluster.run(3)
-    assert "pods need m and may wake it again" in cli("unclaim", "m")
-
-
 def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
     cluster.apply_group(ups=UPS_SPEC)
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)

@@ -171,7 +171,10 @@ def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluste
     add_pod(cluster)
     cluster.advance_to("09:04")
     assert cluster.claims() == []
-    assert pod_events(cluster) == [("NoMachineToWake", "no machine can be woken for this pod: m is in a frozen pool")]
+    assert pod_events(cluster) == [
+        ("NoMachineToWake", f"no machine can be woken for this pod: m is {reason}")
+        for reason in ("in a frozen pool", "outside the windows of its schedule")
+    ]
     cluster.run(65)
     assert requested(cluster) == ["m"]
 

@@ -35,6 +35,7 @@ from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.slot.device_conflicts import PowerDevices
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.views.detail import MachineDetailReader
 from homelab_autoscaler.views.machine import find_machine
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
@@ -130,6 +131,14 @@ def check_reclaimed(cluster, operation):
         cluster, operation, trigger, lambda: cluster.client.create_json(NodeReclaim, body, NAMESPACE)
     )
     assert any("owner" in event.message for event in cluster.reported if event.reason.endswith("Deferred"))
+
+
+def check_kept_off(cluster, operation):
+    """No startup Job runs for a claim that was created just before its machine was kept off."""
+    trigger = prepare_operation(cluster, operation)
+    expect_uncached_check_to_block(
+        cluster, operation, trigger, lambda: cluster.annotate(cluster.slot(), {KeepOff.annotation: "{}"})
+    )
 
 
 def check_invalid_slot(cluster, operation):
@@ -514,6 +523,7 @@ SCENARIOS = {
     common_guards.device_cooling_down: check_device_cooling_down,
     startup_guards.already_running: check_already_running,
     startup_guards.claim_expired: check_claim_expired,
+    startup_guards.kept_off: check_kept_off,
     startup_guards.claim_not_admitted: check_claim_not_admitted,
     startup_guards.schedule_closed: check_schedule_closed,
     startup_guards.node_renamed: check_node_renamed,

@@ -13,15 +13,18 @@ from homelab_autoscaler.actions.reclaims import find_reclaim
 from homelab_autoscaler.home_assistant.commands import MAX_COMMAND_AGE, Command, CommandRunner
 from homelab_autoscaler.home_assistant.devices import HomeAssistantDevice, Switch
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.keep_off import KeepOff
 from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.requirement("SEC-902")
 
 
-def run(lab, cached, switch, *, age=0):
+def run(lab, cached, switch, payload=b"ON", *, age=0):
     """Turn on a switch of a device that was built from `cached`."""
     received_at = lab.pool.clock.monotonic() - age
-    command = Command.parse(HomeAssistantDevice(cached, {}, {}), switch, b"ON", retained=False, received_at=received_at)
+    command = Command.parse(
+        HomeAssistantDevice(cached, {}, {}), switch, payload, retained=False, received_at=received_at
+    )
     return CommandRunner(Actor(lab.pool.client, lab.pool.clock), timedelta(hours=1)).run(command)
 
 
@@ -37,6 +40,17 @@ def test_command_for_a_deleted_slot_leaves_a_new_slot_with_its_name(lab, switch)
     lab.pool.create_slot(lab.machine, "another-node", killIfCommands=["steam"])
     assert "deleted and created again" in run(lab, cached, switch)
     assert (lab.pool.claims(), find_reclaim(lab.pool.client, cached)) == ([], None)
+
+
+def test_keep_off_with_an_end_is_changed_by_neither_keep_on_nor_a_repeated_command(lab):
+    assert run(lab, lab.slot, Switch.KEEP_OFF, b"2h").startswith("Done")
+    record = KeepOff.read(lab.slot)
+    assert round((record.until - lab.pool.clock.now()) / timedelta(hours=1)) == 2
+    assert "Turn off the switch Keep off first" in run(lab, lab.slot, Switch.KEEP_ON)
+    assert "nothing to change" in run(lab, lab.slot, Switch.KEEP_OFF)
+    for payload in (b"0s", b"9999h", b"\xff", b"9" * 9999 + b"h"):
+        assert "the payload must be" in run(lab, lab.slot, Switch.KEEP_OFF, payload)
+    assert (KeepOff.read(lab.slot), lab.pool.claims()) == (record, [])
 
 
 def test_machine_that_has_just_lost_its_owner_is_not_reclaimed(lab):

@@ -4,6 +4,7 @@ import asyncio
 import json
 import re
 import signal
+import time
 
 import aiohttp
 import pytest
@@ -12,6 +13,7 @@ from home_assistant_bridge import PASSWORDS
 
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.keep_off import KeepOff
 
 pytestmark = [pytest.mark.home_assistant, pytest.mark.timeout(1500)]
 
@@ -50,7 +52,9 @@ class Home(HomeAssistantProcess):
     def complaints(self):
         """Return the warnings and errors about MQTT entities since the last start."""
         log = (self.folder / "server.log").read_text()
-        return re.findall(r"^(?:WARNING|ERROR):homeassistant\.\S*(?:mqtt|sensor|switch|template).*", log, re.MULTILINE)
+        return re.findall(
+            r"^(?:WARNING|ERROR):homeassistant\.\S*(?:mqtt|number|sensor|switch|template).*", log, re.MULTILINE
+        )
 
 
 @pytest.fixture
@@ -123,4 +127,48 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     until({reclaim: None, keep_on: "off"})
     lab.pool.delete_slot(lab.machine)
     lab.pool.until("the entities are removed", lambda: not [key for key in home.states() if machine in key])
+    assert home.complaints() == []
+
+
+def test_keep_off_is_out_of_reach_of_area_floor_and_device_actions(lab, home, start_bridge):
+    machine = lab.machine.replace("-", "_")
+    keep_on, keep_off = f"switch.{machine}_keep_on", f"switch.{machine}_keep_off"
+    hours = f"number.{machine}_keep_off_for"
+
+    def until(expected):
+        lab.pool.until(str(expected), lambda: expected.items() <= home.states().items(), 120)
+
+    def turn_all(position, target):
+        """Act on a target, and wait until the bridge has handled the command of one of its switches."""
+        before = home.call(f"states/sensor.{machine}_last_command")["attributes"].get("at")
+        time.sleep(1)  # That time has a resolution of one second.
+        home.call(f"services/switch/turn_{position}", target)
+        lab.pool.until(
+            "a command", lambda: home.call(f"states/sensor.{machine}_last_command")["attributes"].get("at") != before
+        )
+
+    lab.manager()
+    start_bridge(switches=("--switch=keep-on", "--switch=keep-off"))
+    until({keep_off: "off", hours: "0"})
+    floor = home.ask("config/floor_registry/create", name="Upstairs")["floor_id"]
+    area = home.ask("config/area_registry/create", name="Office", floor_id=floor)["area_id"]
+    device = home.ask("config/entity_registry/get", entity_id=keep_off)["device_id"]
+    home.ask("config/device_registry/update", device_id=device, area_id=area)
+    targets = ({"area_id": area}, {"floor_id": floor}, {"device_id": device})
+    for target in targets:
+        turn_all("on", target)
+    until({keep_on: "on", keep_off: "off", f"sensor.{machine}_status": "Ready"})
+
+    home.call("services/number/set_value", {"entity_id": hours, "value": 8})
+    until({keep_on: "off", keep_off: "on", hours: "8", f"sensor.{machine}_status": "Off"})
+    record = KeepOff.read(lab.slot)
+    for target in targets:
+        home.call("services/number/set_value", {**target, "value": 0})
+        turn_all("off", target)
+        turn_all("on", target)
+    assert (KeepOff.read(lab.slot), record.by, lab.commands) == (record, "Home Assistant", ["on", "off"])
+    home.call("services/number/set_value", {"entity_id": hours, "value": 0})
+    until({keep_off: "off"})
+    home.turn("on", keep_off)
+    until({keep_off: "on", hours: "unknown"})
     assert home.complaints() == []

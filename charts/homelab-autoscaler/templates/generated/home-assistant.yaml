@@ -39,6 +39,30 @@ rules:
 {{- end }}
 {{- if .Values.homeAssistant.broker }}
 {{- if .Values.rbac.create }}
+{{- if .Values.homeAssistant.switches.keepOff }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-home-assistant-keep-off
+  namespace: '{{ .Values.pools.namespace }}'
+rules:
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodes
+    verbs:
+      - patch
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if .Values.homeAssistant.broker }}
+{{- if .Values.rbac.create }}
 {{- if .Values.homeAssistant.switches.keepOn }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -178,6 +202,31 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: homelab-autoscaler-home-assistant-freeze
+subjects:
+  - kind: ServiceAccount
+    name: homelab-autoscaler-home-assistant
+    namespace: '{{ .Release.Namespace }}'
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if .Values.homeAssistant.broker }}
+{{- if .Values.rbac.create }}
+{{- if .Values.homeAssistant.switches.keepOff }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-home-assistant-keep-off
+  namespace: '{{ .Values.pools.namespace }}'
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: homelab-autoscaler-home-assistant-keep-off
 subjects:
   - kind: ServiceAccount
     name: homelab-autoscaler-home-assistant
@@ -329,14 +378,15 @@ spec:
             {{- if .Values.homeAssistant.switches.keepOn }}
             - --switch=keep-on
             {{- end }}
+            {{- if .Values.homeAssistant.switches.keepOff }}
+            - --switch=keep-off
+            {{- end }}
             {{- if .Values.homeAssistant.switches.reclaim }}
             - --switch=reclaim
             {{- end }}
-            {{- if .Values.homeAssistant.switches.freeze }}
-            - --switch=freeze
-            {{- end }}
             - '--freeze-duration={{ .Values.homeAssistant.freezeDuration }}'
             - '--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}'
+            - --discovery-prefix=homeassistant
             - --credentials=/etc/mqtt
             - '--health-address=:8081'
             {{- with .Values.homeAssistant.clusterName }}
@@ -447,6 +497,7 @@ spec:
           - UPDATE
         resources:
           - groups
+          - nodes
           - nodeclaims
           - nodereclaims
         scope: '*'
@@ -481,6 +532,9 @@ spec:
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''groups'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/freeze'']))'
       message: 'the ServiceAccount homelab-autoscaler-home-assistant can change only the annotation infra.homecluster.dev/freeze of a pool'
+      reason: Forbidden
+    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodes'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/keep-off'']))'
+      message: 'the ServiceAccount homelab-autoscaler-home-assistant can change only the annotation infra.homecluster.dev/keep-off of a slot'
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''scheduledmachines'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && (variables.new.spec == variables.old.spec || ''5spot.finos.org/reclaim-disabled'' in variables.before && variables.new.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule) && (!variables.old.spec.enabled || variables.new.spec.enabled) && (!variables.old.spec.schedule.enabled || variables.new.spec.schedule.enabled)) && variables.changed.all(key, key in [] || key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/reclaim-disabled-field''] && !(key in variables.after)))'
       message: 'the ServiceAccount homelab-autoscaler-home-assistant can only enable a schedule that a reclaim disabled'
@@ -556,6 +610,31 @@ rules:
       - infra.homecluster.dev
     resources:
       - groups
+    verbs:
+      - patch
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if .Values.homeAssistant.broker }}
+{{- if .Values.allNamespaces.enabled }}
+{{- if .Values.rbac.create }}
+{{- if .Values.homeAssistant.switches.keepOff }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-home-assistant-keep-off
+rules:
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodes
     verbs:
       - patch
 {{- end }}
@@ -676,6 +755,32 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: homelab-autoscaler-home-assistant-freeze
+subjects:
+  - kind: ServiceAccount
+    name: homelab-autoscaler-home-assistant
+    namespace: '{{ .Release.Namespace }}'
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if .Values.homeAssistant.broker }}
+{{- if .Values.allNamespaces.enabled }}
+{{- if .Values.rbac.create }}
+{{- if .Values.homeAssistant.switches.keepOff }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-home-assistant-keep-off
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: homelab-autoscaler-home-assistant-keep-off
 subjects:
   - kind: ServiceAccount
     name: homelab-autoscaler-home-assistant

@@ -78,6 +78,13 @@ rules:
   - apiGroups:
       - infra.homecluster.dev
     resources:
+      - nodes
+      - groups
+    verbs:
+      - patch
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
       - nodereclaims
     verbs:
       - create
@@ -87,12 +94,6 @@ rules:
       - '5spot.finos.org'
     resources:
       - scheduledmachines
-    verbs:
-      - patch
-  - apiGroups:
-      - infra.homecluster.dev
-    resources:
-      - groups
     verbs:
       - patch
   - apiGroups:
@@ -178,6 +179,7 @@ spec:
           - UPDATE
         resources:
           - groups
+          - nodes
           - nodeclaims
           - nodereclaims
         scope: '*'
@@ -203,6 +205,9 @@ spec:
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''groups'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/freeze'']))'
       message: 'the ServiceAccount homelab-autoscaler-web-actions can change only the annotation infra.homecluster.dev/freeze of a pool'
+      reason: Forbidden
+    - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''nodes'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec == variables.old.spec && variables.changed.all(key, key in [''infra.homecluster.dev/keep-off'']))'
+      message: 'the ServiceAccount homelab-autoscaler-web-actions can change only the annotation infra.homecluster.dev/keep-off of a slot'
       reason: Forbidden
     - expression: 'request.operation != ''UPDATE'' || request.resource.resource != ''scheduledmachines'' || (dyn(object.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && (variables.new.spec == variables.old.spec || ''5spot.finos.org/reclaim-disabled'' in variables.before && variables.new.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''enabled'', ''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule) && (!variables.old.spec.enabled || variables.new.spec.enabled) && (!variables.old.spec.schedule.enabled || variables.new.spec.schedule.enabled)) && variables.changed.all(key, key in [''5spot.finos.org/override''] || key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/reclaim-disabled-field''] && !(key in variables.after)))'
       message: 'the ServiceAccount homelab-autoscaler-web-actions can only enable a schedule that a reclaim disabled, or override it'

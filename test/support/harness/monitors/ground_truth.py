@@ -29,6 +29,7 @@ from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -101,6 +102,8 @@ class GroundTruthMonitor(Monitor):
             self._on_reclaim(entry, state)
         elif entry.kind == "slot" and _starts_deletion(entry):
             self.facts[entry.name].power_off_ordered = True
+        elif entry.kind == "slot" and is_kept_off(entry.name, entry.at, state):
+            self.facts[entry.name].open_ended_claim_lost = False
 
     def _on_command(self, entry: PowerCommand, state: ReplayState) -> None:
         facts = self.facts[entry.machine]
@@ -132,6 +135,8 @@ class GroundTruthMonitor(Monitor):
                 facts.skipped_until = None
         elif not requests_machine(entry.before):
             return
+        elif _starts_deletion(entry) and is_by_operator(entry, state) and is_kept_off(slot, entry.at, state):
+            facts.power_off_ordered = True
         elif _starts_deletion(entry) and not is_by_operator(entry, state):
             by_user = annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
             facts.power_off_ordered |= by_user
@@ -186,8 +191,8 @@ class GroundTruthMonitor(Monitor):
             return "its claim has ended"
         if expires_at is not None and expires_at <= at:
             return "its claim has expired"
-        if _has_kill_switch(slot, state):
-            return "the kill switch is on"
+        if _has_kill_switch(slot, state) or is_kept_off(slot, at, state):
+            return "the kill switch is on, or it is kept off"
         if claim["spec"]["request"]["call"] == "Schedule" and (window is None or window.open is False):
             return "its window has closed"
         if self.is_outside_window(slot, at, state) and annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) != "true":
@@ -199,7 +204,7 @@ class GroundTruthMonitor(Monitor):
         facts = self.facts[slot]
         if self.is_power_off_ordered(slot, state) or facts.failed_startup or reclaims(slot, state):
             return ""
-        if is_shed(slot, state):
+        if is_shed(slot, state) or is_kept_off(slot, at, state):
             return ""
         for claim in state.claims(slot):
             if not self.why_claim_ended(claim, at, state):
@@ -231,7 +236,15 @@ def group_of(slot: str, state: ReplayState) -> JsonObject | None:
 
 def is_frozen(slot: str, at: datetime, state: ReplayState) -> bool:
     """Return whether the slot's pool has a freeze annotation that has not ended."""
-    text = annotations(group_of(slot, state)).get(Freeze.annotation)
+    return _is_in_effect(annotations(group_of(slot, state)).get(Freeze.annotation), at)
+
+
+def is_kept_off(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether the slot has a keep-off annotation that has not ended."""
+    return _is_in_effect(annotations(state.objects.get(("slot", slot))).get(KeepOff.annotation), at)
+
+
+def _is_in_effect(text: str | None, at: datetime) -> bool:
     if text is None:
         return False
     until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)

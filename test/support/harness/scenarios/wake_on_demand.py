@@ -8,6 +8,8 @@ from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
 from harness.scenarios.lifecycle import Scenario, boot
 from homelab_api.core import CoreNode, Pod
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.keep_offs import keep_off
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
@@ -57,8 +59,16 @@ def wait_for_late_label(pool: VirtualPool, machine: str) -> None:
     assert not WakeBackoff.read(pool.slot(machine)).backoffs
 
 
+def keep_off_despite_pod(pool: VirtualPool, machine: str) -> None:
+    """A machine that is kept off powers off, and the pod that woke it does not wake it again."""
+    create_pending_pod(pool.client, "waiting", pool.namespace, affinity=NEVER_SCHEDULED)
+    pool.until("ready", lambda: any(claim.phase == "ready" for claim in pool.claims()))
+    keep_off(Actor(pool.client, pool.clock), pool.slot(machine), None)
+
+
 WAKE_SCENARIOS: Final = (
     Scenario(wait_for_late_label, before=boot, group={"wakeOnDemand": {"idleTimeout": "1m"}}, virtual_only=True),
+    Scenario(keep_off_despite_pod, group={"wakeOnDemand": {}, "template": {"capacity": CAPACITY}}, virtual_only=True),
     Scenario(
         request_during_shutdown,
         before=boot,

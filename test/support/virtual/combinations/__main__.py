@@ -16,10 +16,11 @@ def main() -> int:
     parser.add_argument("first", type=int, help="the first seed")
     parser.add_argument("count", type=int, nargs="?", default=1, help="the number of seeds")
     parser.add_argument("--opt-in", action="store_true", help="add wake on demand, a UPS and maintenance wake")
+    parser.add_argument("--keep-off", action="store_true", help="let users keep machines off")
     arguments = parser.parse_args()
     seeds_by_guarantee = defaultdict(list)
     for seed in range(arguments.first, arguments.first + arguments.count):
-        result = run_seed(seed, opt_in=arguments.opt_in)
+        result = run_seed(seed, opt_in=arguments.opt_in, keep_off=arguments.keep_off)
         if arguments.count == 1:
             print(result.timeline)
         elif result.violations:

@@ -22,6 +22,7 @@ from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnav
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 from kube_sandbox.apimachinery import resources
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.operator import OperatorKilled
@@ -159,6 +160,21 @@ class Homelab:
         )
         machine.claimed_without_end, machine.may_skip_window = False, True
         return "a user deletes its claim"
+
+    def keep_off(self, machine: Machine) -> str:
+        if (slot := self.cluster.slot(machine.name)) is None:
+            return ""
+        seconds = self._rng.choice((None, 45, 200, 500))
+        until = self.cluster.time.now().replace(microsecond=0) + timedelta(seconds=seconds) if seconds else None
+        self.cluster.annotate(slot, KeepOff(until).to_annotation())
+        machine.claimed_without_end = False
+        return f"it is {KeepOff(until).describe()}"
+
+    def undo_keep_off(self, machine: Machine) -> str:
+        if KeepOff.read(slot := self.cluster.slot(machine.name)) is None:
+            return ""
+        self.cluster.annotate(slot, {KeepOff.annotation: None})
+        return "its keep-off is undone"
 
     def scale_up(self, _: Machine) -> str:
         granted = self.cluster.operator is not None and self.cluster.increase_size()

@@ -43,6 +43,7 @@ _QUIET_SECONDS: Final = 1200
 _REMOVE_OBSTACLES: Final = (
     Homelab.create_slot,
     Homelab.unfreeze,
+    Homelab.undo_keep_off,
     Homelab.uncordon,
     Homelab.delete_pdb,
     Homelab.finish_image_pulls,
@@ -72,8 +73,8 @@ class SeedResult:
         return {line.partition(":")[0] for line in self.violations}
 
 
-def run_seed(seed: int, *, opt_in: bool = False) -> SeedResult:
-    """Run a seed, with `OPT_IN_FEATURES` if `opt_in` is set. The same seed and code always give the same result."""
+def run_seed(seed: int, *, opt_in: bool = False, keep_off: bool = False) -> SeedResult:
+    """Run a seed, with `OPT_IN_FEATURES` and keep-offs if they are set. The same seed and code give the same result."""
     scenario_type, homelab_type = (_OptInScenario, OptInHomelab) if opt_in else (_Scenario, Homelab)
     failures = []
     with FaultyCluster(None, 0, armed=False) as cluster, _reproducible(seed):
@@ -81,7 +82,7 @@ def run_seed(seed: int, *, opt_in: bool = False) -> SeedResult:
         cluster.start_recording()
         scenario = scenario_type(homelab_type(cluster, random.Random(f"homelab {seed}")), random.Random(seed))
         try:
-            scenario.play()
+            scenario.play(keep_off=keep_off)
             scenario.wind_down()
         except AssertionError as error:
             failures.append((cluster.time.now(), f"stuck: {error}"))
@@ -119,7 +120,7 @@ class _Scenario:
         self._cluster = homelab.cluster
         self._rng = rng
 
-    def play(self) -> None:
+    def play(self, *, keep_off: bool) -> None:
         rng, homelab = self._rng, self.homelab
         features = [name for name in FEATURES if rng.random() < _FEATURE_SHARE]
         if "slow Jobs" in features and {"restarts", "dry run"} & {*features}:
@@ -129,6 +130,7 @@ class _Scenario:
         self._cluster.start()
         actions = [Homelab.create_slot] * 4 + [action for name in features for action in FEATURES[name]]
         actions += self._opt_in()
+        actions += [Homelab.keep_off, Homelab.keep_off, Homelab.undo_keep_off] * (2 if keep_off else 0)
         for _ in range(self.action_count):
             was_down = self._cluster.operator is None
             # Most actions are possible only in some states.

@@ -1,0 +1,39 @@
+"""Keeps a machine off, and undoes that. Each is one write to the slot, and the operator releases the claim."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.actions.base import Actor, Outcome
+from homelab_autoscaler.actions.freezes import frozen_pool_warning
+from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
+from homelab_autoscaler.actions.reclaims import find_reclaim
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+
+def keep_off(actor: Actor, slot: Node, until: datetime | None) -> Outcome:
+    """Keep the machine off until a time, or for None until that is undone. This replaces an earlier keep-off."""
+    _store(actor, slot, KeepOff(until, actor.recorded_name).serialize())
+    outcome = Outcome([f"{slot.name} is kept off until {actor.format_time(until) if until else 'you undo that'}"])
+    if find_reclaim(actor.client, slot) is not None:
+        outcome.warn(f"{slot.name} is reclaimed, so the operator does not power it off until it is returned.")
+    outcome.warn(unreconciled_slots_warning(actor.client, [slot], slot.namespace) or frozen_pool_warning(actor, slot))
+    return outcome
+
+
+def undo_keep_off(actor: Actor, slot: Node) -> Outcome:
+    """Allow claims for the machine again, if it is kept off."""
+    if find_keep_off(slot, actor.clock.now()) is None:
+        return Outcome([f"{slot.name} is not kept off"])
+    _store(actor, slot, value=None)
+    return Outcome([f"{slot.name} is no longer kept off"])
+
+
+def _store(actor: Actor, slot: Node, value: str | None) -> None:
+    metadata = {"uid": slot.uid, "annotations": {KeepOff.annotation: value}}
+    actor.client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))

@@ -1,0 +1,220 @@
+"""A machine that is kept off loses its claim, and gets none until the keep-off ends."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.dry_run import predict
+from virtual.operator import pause_watch_events
+from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
+
+from homelab_api.core import Pod
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
+from homelab_autoscaler.actions import claims, keep_offs
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
+
+pytestmark = pytest.mark.faults
+
+ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
+WORKSTATION = {"killIfCommands": ["game"]}
+
+
+def add_machine(cluster, slot=None, **group):
+    cluster.apply_group(**group)
+    cluster.add_machine(slot={"nodeCapacity": CAPACITY, **(slot or {})}, boot_seconds=5, stop_seconds=1)
+    cluster.run(1)
+
+
+def alice(cluster):
+    return Actor(cluster.client, cluster.clock, "alice")
+
+
+def keep_off(cluster, minutes=None):
+    until = cluster.time.now().replace(microsecond=0) + timedelta(minutes=minutes) if minutes else None
+    keep_offs.keep_off(alice(cluster), cluster.slot(), until)
+    return until
+
+
+def undo(cluster):
+    keep_offs.undo_keep_off(alice(cluster), cluster.slot())
+
+
+def wait_until_ready(cluster):
+    cluster.until("ready", lambda: any(c.wants_machine and c.phase == "ready" for c in cluster.claims()), within=60)
+
+
+def wait_until_off(cluster):
+    cluster.until("off", lambda: not any(claim.holds_machine for claim in cluster.claims()), within=150, step=10)
+
+
+def request_for_pod(cluster):
+    add_machine(cluster, wakeOnDemand={})
+    create_pending_pod(cluster.client, "running")
+    wait_until_ready(cluster)
+    create_pending_pod(cluster.client, "pending", cpu="3500m")
+
+
+def request_for_min_size(cluster):
+    add_machine(cluster, wakeOnDemand={}, minSize=1)
+
+
+def request_for_schedule(cluster):
+    add_machine(cluster)
+    cluster.apply_schedule(schedule=ALL_DAY)
+
+
+@pytest.mark.parametrize("request_machine", [request_for_pod, request_for_min_size, request_for_schedule])
+def test_source_gets_machine_back_only_when_keep_off_expires(cluster, request_machine):
+    request_machine(cluster)
+    wait_until_ready(cluster)
+    keep_off(cluster, minutes=3)
+    cluster.run(100)
+    cluster.restart()
+    cluster.run(75)
+    assert (cluster.commands(), cluster.slot().status.last_claim.reason) == (["on", "off"], "KeptOff")
+    cluster.run(15)
+    assert cluster.commands() == ["on", "off", "on"]
+
+
+def test_autoscaler_sees_machine_as_free_only_after_keep_off(cluster):
+    add_machine(cluster)
+    until = keep_off(cluster, minutes=1)
+    pool, _ = cluster.provider()
+    assert not cluster.increase_size()
+    assert pool.view("pool").valid_until == until
+    cluster.run(61)
+    assert cluster.increase_size()
+
+
+def test_window_is_not_skipped_if_its_claim_had_not_started(cluster):
+    add_machine(cluster)
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "unreadable"})
+    cluster.apply_schedule(schedule=ALL_DAY)
+    cluster.run(5)
+    (claim,) = cluster.claims()
+    keep_off(cluster)
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: None})
+    cluster.run(10)
+    assert (cluster.reason(claim), cluster.commands()) == ("KeptOff", [])
+    undo(cluster)
+    wait_until_ready(cluster)
+
+
+@pytest.mark.parametrize("value", ["{}", "true", "2026-03-05T09:00:00+01:00", '{"until": "tomorrow"}'])
+def test_annotation_from_kubectl_powers_a_booting_machine_off(cluster, value):
+    add_machine(cluster)
+    cluster.create_claim(call=Call.MANUAL)
+    cluster.until("booting", cluster.commands)
+    cluster.annotate(cluster.slot(), {KeepOff.annotation: value})
+    cluster.run(5)
+    wait_until_off(cluster)
+    assert (cluster.power(), cluster.commands().count("on")) == ("off", 1)
+
+
+def test_drain_respects_pdb_and_dry_run_predicts_it(cluster):
+    add_machine(cluster, wakeOnDemand={})
+    cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
+    cluster.create_pod("database")
+    cluster.create_pdb("database", {"app": "database"})
+    keep_off(cluster)
+    assert "(the machine is kept off by alice until further notice), then" in str(predict(cluster))
+    cluster.run(20)
+    assert cluster.node().spec.unschedulable
+    assert (cluster.commands(), cluster.get(Pod, "database").deleting) == (["on"], False)
+
+
+def test_freeze_postpones_the_release(cluster):
+    add_machine(cluster)
+    claim = cluster.claim_and_wait_until_ready()
+    until = format_time(cluster.time.now() + timedelta(seconds=30))
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: until})
+    keep_off(cluster)
+    cluster.run(25)
+    assert cluster.refetch(claim).wants_machine
+    cluster.run(15)
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_shed_claim_is_not_restored_after_keep_off(cluster):
+    add_machine(cluster, ups={**UPS_SPEC, "resumeAfter": "10s"})
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.ups.report(LOW_BATTERY)
+    wait_until_off(cluster)
+    keep_off(cluster, minutes=1)
+    cluster.ups.report(MAINS)
+    cluster.run(90)
+    assert cluster.commands() == ["on", "off"]
+
+
+def test_machine_stays_on_after_its_power_button_is_pressed(cluster):
+    add_machine(cluster, manualPowerOn={"keepFor": "2m"})
+    keep_off(cluster)
+    cluster.press_power_button()
+    cluster.run(110)
+    assert (cluster.power(), cluster.claims()) == ("up", [])
+    cluster.until("off", lambda: cluster.power() == "off", step=30)
+
+
+def test_owner_keeps_a_machine_that_they_power_on_in_an_open_window(cluster):
+    add_machine(cluster, WORKSTATION)
+    keep_off(cluster)
+    cluster.apply_schedule(schedule=ALL_DAY)
+    cluster.press_power_button()
+    cluster.run(60)
+    reclaim = cluster.get(NodeReclaim, "m")
+    assert (cluster.power(), reclaim.spec.source, reclaim.deleting) == ("up", "PowerButton", False)
+
+
+def test_claim_ends_keep_off_even_if_the_cache_lags(cluster):
+    add_machine(cluster)
+    keep_off(cluster)
+    cluster.run(1)
+    with pause_watch_events(cluster.operator, Node):
+        outcome = claims.claim(alice(cluster), cluster.slot(), None)
+        cluster.run(2)
+    assert outcome.messages[0] == "m is no longer kept off"
+    cluster.until("ready", lambda: cluster.phase(outcome.written) == "ready", within=60)
+
+
+def test_rejected_claim_leaves_keep_off_in_effect(cluster):
+    add_machine(cluster)
+    cluster.claim_and_wait_until_ready()
+    keep_off(cluster)
+    cluster.run(1)
+    with pytest.raises(ActionError, match="is not off yet"):
+        claims.claim(alice(cluster), cluster.slot(), None)
+    assert KeepOff.read(cluster.slot()) == KeepOff(by="alice")
+
+
+def test_pending_pod_gets_one_event_for_each_change_of_its_blocker(cluster):
+    add_machine(cluster, WORKSTATION, wakeOnDemand={}, ups=UPS_SPEC)
+    cluster.apply_schedule(schedule=ALL_DAY, mode="OnDemand")
+    create_pending_pod(cluster.client, "p")
+    messages = []
+
+    def expect(text):
+        cluster.run(15)
+        events = [event.message for event in cluster.reported if event.name == "p"]
+        assert (events[:-1], text in events[-1]) == (messages, True)
+        messages.append(events[-1])
+
+    until = keep_off(cluster, minutes=60)
+    expect(f"m is unavailable, because it is kept off by alice until {format_time(until)}")
+    cluster.apply_schedule(killSwitch=True)
+    undo(cluster)
+    expect("kill switch")
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    expect("reclaimed")
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    expect("kill switch")
+    cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "unreadable"})
+    cluster.apply_schedule(killSwitch=False)
+    expect("frozen")
+    cluster.ups.report(LOW_BATTERY)
+    expect("UPS")
+    assert cluster.commands() == []
