@@ -85,7 +85,7 @@ def add_pod(homelab, machine):
         ),  # A user has claimed it.
         ("machine/homelab/rack-4", [*POWER_ON, "Keep off…", "Reclaim…"]),
         ("machine/homelab/desk-1", [*POWER_ON, "Keep off…", "Reclaim…", "Open the schedule…", "Skip the next window…"]),
-        ("machine/homelab/desk-2", ["Return"]),
+        ("machine/homelab/desk-2", ["Keep off…", "Return"]),
         ("pool/homelab/rack", ["Freeze…"]),
     ],
 )
@@ -138,7 +138,8 @@ def test_keep_off_lasts_until_a_time_or_until_it_is_undone(homelab, alice, machi
     alice.submit(alice.menu(key)["Undo the keep-off"])
     assert not stored()
     alice.act(f"machines/homelab/{machine}/keep-off")
-    assert "no longer kept off" in alice.submit(alice.menu(key)["1 h"]).text
+    menu = wait_for_menu(homelab, alice, key, "Undo the keep-off")
+    assert "It is no longer kept off" in alice.submit(menu["1 h"]).text
     assert (bool(stored()), len(claims(homelab, machine))) == (False, 1)
 
 

@@ -41,7 +41,7 @@ def test_ids_are_valid_in_discovery_topics_and_do_not_collide():
 @pytest.mark.parametrize("call", list(Call))
 def test_keep_on_shows_only_a_manual_claim(call):
     device = read(Builders.slot(), claims=(Builders.claim(phase="ready", call=call),))
-    assert device.switches == {Switch.KEEP_ON: call is Call.MANUAL}
+    assert device.switches == {Switch.KEEP_ON: call is Call.MANUAL, Switch.KEEP_OFF: False}
 
 
 @pytest.mark.parametrize(
