@@ -23,6 +23,7 @@ from homelab_autoscaler.claim.validation import invalid_claim_fields
 from homelab_autoscaler.controllers.claim.cleanup import (
     claims_to_summarize,
     complete_expired,
+    complete_kept_off,
     complete_shed,
     reconcile_deleting,
     record_summary,
@@ -207,8 +208,7 @@ def _end_kept_off(deps: ControllerDependencies, cached: SlotSnapshot, claim: Nod
     if snapshot is None or snapshot.keep_off is None or snapshot.must_postpone_release(claim):
         return
     if not claim.committed and claim.phase is ClaimPhase.PENDING:
-        message = f"the machine is {snapshot.keep_off.describe()}"
-        deps.claim_status.transition(claim, ClaimPhase.COMPLETED, Reason.KEPT_OFF, message)
+        complete_kept_off(deps, claim)
     else:
         deps.claim_factory.release(claim, Reason.KEPT_OFF)
 

@@ -98,6 +98,12 @@ def complete_expired(deps: ControllerDependencies, claim: NodeClaim) -> None:
     )
 
 
+def complete_kept_off(deps: ControllerDependencies, claim: NodeClaim) -> None:
+    """Complete a claim whose machine is kept off before its startup began."""
+    message = "a user kept the machine off, before the boot started"
+    deps.claim_status.transition(claim, ClaimPhase.COMPLETED, Reason.KEPT_OFF, message)
+
+
 def complete_shed(deps: ControllerDependencies, claim: NodeClaim) -> None:
     """Complete a claim that is shed before its startup began."""
     message = "the pool was shed because of a power cut, before the boot started"

@@ -25,7 +25,7 @@ class Home(HomeAssistantProcess):
         other = {"set_client_cert": False, "set_ca_cert": "off", "transport": "tcp"}
         dialog = {"broker": "127.0.0.1", "port": broker.port, **login, "other_settings": other}
         (folder / "mqtt.json").write_text(json.dumps(dialog))
-        super().__init__(folder, {"recorder": {}, "energy": {}})
+        super().__init__(folder, {"recorder": {}, "energy": {}, "config": {}})
 
     def states(self):
         return {entity["entity_id"]: entity["state"] for entity in self.call("states")}

@@ -17,7 +17,7 @@ TRANSITIONS = [
     ("ready", "failed", "MachineGone"),
     ("pending booting ready", "failed", "Superseded SlotDeleted EmergencyReclaim"),
     ("pending booting ready", "completed", "NodeDeleted CancelledByDecreaseTargetSize DeletedByHand"),
-    ("pending booting ready", "completed", "ScheduleEnded KillSwitch Abandoned"),
+    ("pending booting ready", "completed", "ScheduleEnded KillSwitch KeptOff Abandoned"),
     # Additions to the specification, described in docs/reference/reasons.md.
     ("pending booting", "failed", "SlotLocked"),
     ("pending booting ready", "completed", "UpsShed Expired Idle"),
