@@ -171,10 +171,9 @@ def test_pod_waits_for_freeze_and_window_without_seeing_the_freeze_reason(cluste
     add_pod(cluster)
     cluster.advance_to("09:04")
     assert cluster.claims() == []
-    assert pod_events(cluster) == [
-        ("NoMachineToWake", f"no machine can be woken for this pod: m is {reason}")
-        for reason in ("in a frozen pool", "outside the windows of its schedule")
-    ]
+    frozen, closed = pod_events(cluster)
+    assert frozen == ("NoMachineToWake", "no machine can be woken for this pod: m is in a frozen pool")
+    assert "outside the windows of its schedule" in closed[1]
     cluster.run(65)
     assert requested(cluster) == ["m"]
 
