@@ -27,7 +27,6 @@ from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, index_by_device
-from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.takeover import MOVE_HINT
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
@@ -80,14 +79,9 @@ def build_handlers(
         def closed_schedule_of_slot(namespace: str, slot_name: str) -> ClosedSchedule | None:
             return slot_schedules.find_closed(reader.schedules_of_slot(namespace, slot_name), manager.clock.now())
 
-        def get_slot(namespace: str, name: str) -> Node | None:
-            # `claim` creates its claim directly after it has ended a keep-off, which the cache may still show.
-            slot = reader.get_slot(namespace, name)
-            return uncached.get_slot(namespace, name) if slot and find_keep_off(slot, manager.clock.now()) else slot
-
         return {
             PATH_CLAIMS: ClaimValidator(
-                get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager.clock.now, reader.get_group
+                reader.get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager.clock.now, reader.get_group
             ),
             # `is_reclaimed` is only needed when a slot's node name changes, which is rare enough for an uncached read.
             PATH_SLOTS: SlotValidator(

@@ -107,6 +107,26 @@ def test_machine_is_claimed_until_a_local_time_and_released(sign_in, homelab, ma
     assert claims(homelab, machine) == []
 
 
+def test_power_off_names_the_waking_pod_and_offers_keep_off(sign_in, homelab, alice, machine):
+    homelab.plane.client.patch(f"{homelab.path('Group')}/{machine}", {"spec": {"wakeOnDemand": {}}})
+    alice.act(f"machines/homelab/{machine}/claim")
+    container = {"name": "app", "image": "app", "resources": {"requests": {"cpu": "64"}}}
+    owner = {"apiVersion": "example.com/v1", "kind": "Model", "name": "llm", "uid": "llm", "controller": True}
+    metadata = {"name": f"on-{machine}", "ownerReferences": [owner]}
+    homelab.put("Pod", "", version="v1", metadata=metadata, spec={"containers": [container], "nodeName": machine})
+    page = sign_in(**PHONE)
+    row(page, machine).locator("summary").tap()
+    row(page, machine).get_by_role("link", name="Power off").tap()
+    expect(page.locator("#wake")).to_contain_text(f"Pod homelab/on-{machine} needs {machine}")
+    assert_usable(page)
+    page.get_by_role("link", name="Keep off instead").tap()
+    expect(page.get_by_role("heading", level=1)).to_contain_text("Keep off")
+    assert_usable(page)
+    page.get_by_role("button", name="Keep off until undone").tap()
+    expect(page.locator("#notice")).to_contain_text(f"{machine} is kept off until you undo that")
+    expect(row(page, machine)).to_contain_text("kept off by")
+
+
 def test_live_update_keeps_the_open_menu_and_the_focus_and_a_stale_button_is_rejected(sign_in, homelab, alice, machine):
     page = sign_in(**DESKTOP)
     menu = row(page, machine)

@@ -11,7 +11,10 @@ from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.actions import pods
 from homelab_autoscaler.cli.commands import claim as claim_commands
+from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.doctor.finding import CheckOutcome
+from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.slot.keep_off import KeepOff
 
@@ -34,12 +37,14 @@ def deploy(cluster):
 
 
 def test_keep_off_is_shown_until_it_is_undone(cluster, cli):
-    assert "m is kept off until" in cli("keep-off", "m", "--for", "2h")
+    assert "m is kept off until" in cli("keep-off", "--pool", "pool", "--for", "2h")
     record = KeepOff.read(cluster.slot())
     shown = f"kept off by {record.by} until 2026-03-04T11:00"
     assert shown in cli("status", "-o", "wide")
     explanation = cli("explain", "m")
     assert all(text in explanation for text in (shown, "The keep-off ends", "keep-off m --undo"))
+    state = read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,)))
+    assert [entry.status for entry in run_checks(state) if "kept off" in entry.message] == [CheckOutcome.PASS]
     assert cli("keep-off", "m", "--undo") == "m is no longer kept off"
     assert "kept off" not in cli("status", "-o", "wide")
 

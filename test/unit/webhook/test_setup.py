@@ -12,6 +12,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, NotReadyError
+from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.pod_policy import PodPolicy
 from homelab_autoscaler.webhook.handlers import (
     PATH_CLAIMS,
@@ -120,6 +121,13 @@ def test_claim_is_denied_while_its_pool_is_shed(make, state, allowed):
     decision = judges(EmptyCacheManager(held=[slot, group]))[PATH_CLAIMS](create_request(make.claim().to_json()))
     assert decision.allowed is allowed
     assert ("when the pool has resumed" in str(decision)) is not allowed
+
+
+@pytest.mark.parametrize(("until", "allowed"), [("2100-01-01T00:00:00Z", False), ("2000-01-01T00:00:00Z", True)])
+def test_claim_is_denied_while_its_machine_is_kept_off(make, until, allowed):
+    slot = make.slot(metadata={"annotations": {KeepOff.annotation: until}})
+    decision = judges(EmptyCacheManager(held=[slot]))[PATH_CLAIMS](create_request(make.claim().to_json()))
+    assert (decision.allowed, "--undo" in str(decision)) == (allowed, not allowed)
 
 
 def test_claim_present_only_in_stale_cache_does_not_cause_denial(make):

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, ClassVar
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.v2alpha1 import Reason
+from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.reclaim_request import LastReclaim
 
 if TYPE_CHECKING:
@@ -267,3 +268,16 @@ def parse_timestamp(text: str | None) -> datetime | None:
         return datetime.fromisoformat(text) if text else None
     except ValueError:
         return None
+
+
+def is_kept_off(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether the slot has a keep-off annotation that has not ended."""
+    return is_in_effect(annotations(state.objects.get(("slot", slot))).get(KeepOff.annotation), at)
+
+
+def is_in_effect(text: str | None, at: datetime) -> bool:
+    """Return whether the value of a freeze or keep-off annotation has not ended."""
+    if text is None:
+        return False
+    until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
+    return until is None or at < until

@@ -6,7 +6,6 @@ that the operator keeps on a slot are never read, so a wrong record cannot hide 
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from dataclasses import dataclass
 from datetime import timedelta
@@ -18,6 +17,8 @@ from harness.monitors.base import (
     conditions,
     is_committed,
     is_deleting,
+    is_in_effect,
+    is_kept_off,
     parse_timestamp,
     phase,
     reclaims,
@@ -29,7 +30,6 @@ from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_autoscaler.slot.freeze import Freeze
-from homelab_autoscaler.slot.keep_off import KeepOff
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -236,19 +236,7 @@ def group_of(slot: str, state: ReplayState) -> JsonObject | None:
 
 def is_frozen(slot: str, at: datetime, state: ReplayState) -> bool:
     """Return whether the slot's pool has a freeze annotation that has not ended."""
-    return _is_in_effect(annotations(group_of(slot, state)).get(Freeze.annotation), at)
-
-
-def is_kept_off(slot: str, at: datetime, state: ReplayState) -> bool:
-    """Return whether the slot has a keep-off annotation that has not ended."""
-    return _is_in_effect(annotations(state.objects.get(("slot", slot))).get(KeepOff.annotation), at)
-
-
-def _is_in_effect(text: str | None, at: datetime) -> bool:
-    if text is None:
-        return False
-    until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
-    return until is None or at < until
+    return is_in_effect(annotations(group_of(slot, state)).get(Freeze.annotation), at)
 
 
 def ups_state(slot: str, state: ReplayState) -> str:

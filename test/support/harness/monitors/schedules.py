@@ -16,6 +16,7 @@ from harness.monitors.base import (
     ended_by_reclaim,
     is_committed,
     is_deleting,
+    is_kept_off,
     parse_timestamp,
     requests_machine,
 )
@@ -207,7 +208,7 @@ class OneClaimPerWindow(Monitor):
 class ClaimKeptDuringWindow(Monitor):
     """The operator does not delete a slot's claim while the window is open. Users and the autoscaler may.
 
-    The operator may delete a duplicate claim, an expired, idle or shed claim and the claim of a deleted slot.
+    The operator may delete a duplicate claim, an expired, idle or shed claim, and that of a deleted or kept-off slot.
     A claim can also fail, for example when its startup fails or its machine disappears.
     """
 
@@ -228,6 +229,7 @@ class ClaimKeptDuringWindow(Monitor):
         other_claims = [claim for claim in state.claims(slot) if requests_machine(claim)]
         is_open = window is not None and window.open and entry.at >= window.since + _SLACK
         expires_at = parse_timestamp(entry.before["spec"].get("expiresAt"))
+        is_open = is_open and not is_kept_off(slot, entry.at, state)
         if not is_open or not slot_exists or other_claims or (expires_at is not None and expires_at <= entry.at):
             return
         if annotations(entry.before).get(names.ANNOTATION_END_REASON) in {"UpsShed", "Idle"}:
