@@ -63,7 +63,7 @@ def claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool)
     elif slot.spec.paused:
         raise ActionError(f"cannot claim {slot.name}: it is paused. Set spec.paused of its slot to false.")
     elif keep_off := find_keep_off(slot, actor.clock.now()):
-        raise ActionError(f"cannot claim {slot.name}: it is {keep_off.description}. Claim it by name instead.")
+        raise ActionError(f"cannot claim {slot.name}: it is {keep_off.describe()}. Claim it by name instead.")
     else:
         outcome = claims.create_claim(actor, slot, expires_at, annotations, force=force)
     if not force:
