@@ -6,13 +6,14 @@ from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api import names
-from homelab_api.core import Pod
+from homelab_api.core import Lease, Pod
 from homelab_api.v2alpha1 import Group, Reason
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.power.result import PowerResult
+from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.kubelet.runtime import STOP_SECONDS
 
 DEFERRED = ("WakingMachine", "machine a is shutting down, and will boot for this pod once it is off")
@@ -82,6 +83,10 @@ def test_machine_boots_at_once_after_a_confirmed_power_off_and_old_status_does_n
     cluster.until("the startup Job", lambda: not all(job.finished for job in cluster.jobs()), within=1.5, step=0.25)
     cluster.run(8)
     cluster.restart()
+    cluster.run(1)
+    # A kubelet that starts can renew its Lease before it posts its status.
+    renewal = MergePatch({"spec": {"renewTime": "2026-03-04T12:00:00.000000Z"}})
+    cluster.client.patch(Lease, "node-a", names.NODE_LEASE_NAMESPACE, renewal)
     assert not cluster.node("a").status_unknown
     while (node := cluster.node("a")).status.node_info.boot_id == old_boot:
         phases = [claim.phase for claim in cluster.claims()]
