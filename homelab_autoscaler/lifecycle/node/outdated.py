@@ -31,6 +31,7 @@ def node_for_claim(
     """Return the Node with Ready=Unknown if the claim is starting up and the status is outdated, or else as it is."""
     if node is None or claim is None or not claim.is_starting_up or not is_outdated(heartbeats, slot, node):
         return node
+    # With this reason, the heartbeat does not count as stopped, so the Node is not deleted. The device may be wrong.
     unknown = {"status": "Unknown", "reason": "PoweredOff"}
     conditions = [old.model_copy(update=unknown) if old.type == "Ready" else old for old in node.status.conditions]
     return node.model_copy(update={"status": node.status.model_copy(update={"conditions": conditions})})

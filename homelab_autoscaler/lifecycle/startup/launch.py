@@ -253,8 +253,6 @@ def is_stale_node(
     """
     if snapshot.power is PowerState.ON or _may_keep_running(snapshot):
         return False
-    if snapshot.shutdown_record.is_status_at_power_off(node):
-        return False  # Only the power device has reported the power-off, and it may be the wrong device.
     if not node_deleter.may_delete_before_boot(snapshot, node):
         return False
     return heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
