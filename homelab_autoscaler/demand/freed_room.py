@@ -113,6 +113,8 @@ class FreedRoom:
 
 
 def _replaces(pod: PodSummary, old: PodSummary) -> bool:
-    """Return whether the pod may need what the old pod holds: a volume, or whatever their equal specs request."""
+    """Return whether the pod may need what the old pod holds: a DRA device, a volume, or what equal specs request."""
+    if pod.state.resource_claims and old.state.resource_claims:
+        return True
     shares_volume = not set(pod.state.pvc_names).isdisjoint(old.state.pvc_names)
     return pod.namespace == old.namespace and (shares_volume or pod.state.template == old.state.template)

@@ -14,6 +14,7 @@ from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 GPU = {"resources": {"nvidia.com/gpu": "1"}}
 PORT = {"containers": [{"name": "c", "ports": [{"containerPort": 80, "hostPort": 80}]}]}
+DRA = {"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]}
 VOLUME = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
 
 
@@ -45,7 +46,7 @@ def waits(leaving, arriving, ready="True", earlier=None, **node_spec):
     }
 
 
-@pytest.mark.parametrize("spec", [{"cpu": 3}, {"memory": "5Gi"}, GPU, PORT, anti_affinity(), VOLUME], ids=str)
+@pytest.mark.parametrize("spec", [{"cpu": 3}, {"memory": "5Gi"}, GPU, PORT, anti_affinity(), DRA, VOLUME], ids=str)
 def test_one_of_two_pods_gets_the_room_of_one_predecessor(spec):
     assert waits([old(priority=1, **spec)], [new("second", **spec), new("first", age=1, **spec)]) == {"first": 40}
 
