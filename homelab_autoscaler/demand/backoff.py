@@ -32,7 +32,7 @@ _MAX_TEMPLATES: Final = 8
 _MAX_BACKOFFS: Final = 32
 _TOLERATED_TEMPLATES: Final = 2
 """How many different templates of a namespace may waste a boot in a row before the whole namespace backs off."""
-_TOLERATED_WITHDRAWALS: Final = 4
+_TOLERATED_DELETIONS: Final = 4
 """How many boots in a row may go unused because the pods were deleted, as when a client gives up on its request."""
 _ALL_TEMPLATES: Final = "*"
 
@@ -75,7 +75,7 @@ def current_record(slot: Node, view: ClusterView, settings: Settings, now: datet
             record = _close(_adjust_outcomes(record, claim, view.group_of(slot), settings, now), settings, now)
     for claim in claims:
         if claim.wants_machine and claim.status.ready_at and not record.outcomes and templates_of(claim):
-            opened = WakeBackoff(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.WITHDRAWN), record.backoffs)
+            opened = WakeBackoff(claim.uid, dict.fromkeys(templates_of(claim), WakeOutcome.DELETED), record.backoffs)
             record = _observe(opened, claim, view, settings, now)
     return record
 
@@ -92,7 +92,7 @@ def _observe(
         key = template_key(pod)
         if not pod.state.node_name:
             is_rejected = _is_rejected(pod, claim, view, settings, now)
-            outcome = WakeOutcome.UNSCHEDULABLE if is_rejected else WakeOutcome.WITHDRAWN
+            outcome = WakeOutcome.UNSCHEDULABLE if is_rejected else WakeOutcome.DELETED
         elif pod.state.node_name != claim.status.node_name:
             outcome = WakeOutcome.UNUSED
         else:
@@ -129,7 +129,7 @@ def _outcome_of_bound(pod: PodSummary, claim: NodeClaim, earlier: WakeOutcome) -
         return WakeOutcome.FAILED
     if state.phase == "Running":
         return WakeOutcome.RAN
-    return WakeOutcome.UNUSED if _is_idle_release(claim) else WakeOutcome.WITHDRAWN
+    return WakeOutcome.UNUSED if _is_idle_release(claim) else WakeOutcome.DELETED
 
 
 def _is_idle_release(claim: NodeClaim) -> bool:
@@ -143,7 +143,7 @@ def _adjust_outcomes(
     if claim is None or claim.status.ready_at is None or group is None or group.spec.wake_on_demand is None:
         return record
     if not _is_idle_release(claim):  # For example, a reclaim or a power cut interrupted the pods.
-        ignored = {WakeOutcome.WITHDRAWN, WakeOutcome.UNUSED, WakeOutcome.FAILED}
+        ignored = {WakeOutcome.DELETED, WakeOutcome.UNUSED, WakeOutcome.FAILED}
         return replace(record, outcomes={key: entry for key, entry in record.outcomes.items() if entry not in ignored})
     if now - claim.status.ready_at > group.spec.wake_on_demand.idle_timeout + timedelta(seconds=settings.wake_backoff):
         # The machine was in use for so long that a failed pod does not cause frequent boots.
@@ -159,23 +159,23 @@ def _close(record: WakeBackoff, settings: Settings, now: datetime) -> WakeBackof
     longest = timedelta(seconds=settings.wake_backoff_max)
     backoffs = {key: entry for key, entry in record.backoffs.items() if abs(entry.until - now) <= longest}
 
-    def count_boot(key: str, tolerated: int, *, is_withdrawn: bool) -> None:
-        """Count the two kinds of wasted boot separately, so that withdrawn pods do not lengthen another backoff."""
+    def count_boot(key: str, tolerated: int, *, is_deleted: bool) -> None:
+        """Count the two kinds of wasted boot separately, so that deleted pods do not lengthen another backoff."""
         old = backoffs.get(key, TemplateBackoff(0, now))
-        failures, withdrawals = (old.failures, old.withdrawals + 1) if is_withdrawn else (old.failures + 1, 0)
-        excess = withdrawals - _TOLERATED_WITHDRAWALS if is_withdrawn else failures - tolerated
+        failures, deletions = (old.failures, old.deletions + 1) if is_deleted else (old.failures + 1, 0)
+        excess = deletions - _TOLERATED_DELETIONS if is_deleted else failures - tolerated
         delay = timedelta(seconds=settings.wake_backoff * 2 ** min(excess - 1, 32) if excess > 0 else 0)
-        backoffs[key] = TemplateBackoff(failures, (now + min(delay, longest)).replace(microsecond=0), withdrawals)
+        backoffs[key] = TemplateBackoff(failures, (now + min(delay, longest)).replace(microsecond=0), deletions)
 
     useful = {key for key, outcome in record.outcomes.items() if outcome in {WakeOutcome.RAN, WakeOutcome.SUCCEEDED}}
     wasted = sorted(record.outcomes.keys() - useful)
-    withdrawn = {key for key in wasted if record.outcomes[key] is WakeOutcome.WITHDRAWN}
+    deleted = {key for key in wasted if record.outcomes[key] is WakeOutcome.DELETED}
     # Only a new template counts for its namespace, so that one broken workload does not block the others.
     new = {key for key in wasted if key not in backoffs}
     for key in sorted(set(map(_namespace_key, new))):
-        count_boot(key, _TOLERATED_TEMPLATES, is_withdrawn=key not in map(_namespace_key, new - withdrawn))
+        count_boot(key, _TOLERATED_TEMPLATES, is_deleted=key not in map(_namespace_key, new - deleted))
     for key in wasted:
-        count_boot(key, tolerated=int(record.outcomes[key] is WakeOutcome.UNUSED), is_withdrawn=key in withdrawn)
+        count_boot(key, tolerated=int(record.outcomes[key] is WakeOutcome.UNUSED), is_deleted=key in deleted)
     for key in (*useful, *map(_namespace_key, useful)):
         backoffs.pop(key, None)
     # A namespace's entry also limits its templates, so the entries of templates are dropped first.

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 TEMPLATE_KEY: Final = re.compile(r"\A[-a-z0-9]{1,63}/(\*|[0-9a-f]{1,16})\Z")
 _TemplateKey: TypeAlias = Annotated[str, Field(pattern=TEMPLATE_KEY)]
-_WITHDRAWN: Final = (
+_DELETED: Final = (
     "were deleted during the boot. Make their scaler's cooldown (KEDA cooldownPeriod, Sablier sessionDuration) longer "
     "than the boot and the image pull"
 )
@@ -29,7 +29,7 @@ class WakeOutcome(StrEnum):
     Later members take precedence, except that a pod that is ready turns `FAILED` into `RAN`.
     """
 
-    WITHDRAWN = "Withdrawn"
+    DELETED = "Deleted"
     """No pod has started. If that is still so when the claim ends, the pods were deleted first."""
     UNUSED = "Unused"
     """A pod was scheduled elsewhere, or was still waiting to start when the machine was released."""
@@ -48,16 +48,16 @@ class TemplateBackoff:
     """An entry of `WakeBackoff.backoffs`."""
 
     failures: Count
-    """The number of wasted boots in a row, without `withdrawals`. It is kept after `until`, for the next delay."""
+    """The number of wasted boots in a row, without `deletions`. It is kept after `until`, for the next delay."""
     until: Time
     """The machine is not woken for these pods before this time."""
-    withdrawals: Count = 0
+    deletions: Count = 0
     """The number of boots in a row whose pods were deleted before they could start."""
 
     @property
     def cause(self) -> str:
         """What the pods did, as the end of a sentence about them."""
-        return _WITHDRAWN if self.withdrawals else "failed or did not run"
+        return _DELETED if self.deletions else "failed or did not run"
 
 
 @dataclass(frozen=True)

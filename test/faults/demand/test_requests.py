@@ -172,7 +172,7 @@ def give_up_during_the_boot(cluster):
 
 
 @pytest.mark.slow
-def test_withdrawn_pods_back_off_after_five_boots_and_the_event_names_the_cooldown(cluster):
+def test_deleted_pods_back_off_after_five_boots_and_the_event_names_the_cooldown(cluster):
     add_pool(cluster)
     for boots in range(1, 6):
         give_up_during_the_boot(cluster)
@@ -185,7 +185,7 @@ def test_withdrawn_pods_back_off_after_five_boots_and_the_event_names_the_cooldo
     assert "KEDA cooldownPeriod, Sablier sessionDuration" in message
 
 
-def test_request_uses_the_machine_that_boots_for_a_withdrawn_pod(cluster):
+def test_request_uses_the_machine_that_boots_for_a_deleted_pod(cluster):
     add_pool(cluster)
     for name in ("first", "second"):
         create_pending_pod(cluster.client, name, cpu="4")

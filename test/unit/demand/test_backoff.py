@@ -83,7 +83,7 @@ def test_backoff_starts_after_so_many_boots(history, boots):
     assert next((number for number, is_active in enumerate(backed_off, 1) if is_active), None) == boots
 
 
-def test_withdrawn_pods_of_changing_templates_back_off_their_namespace_after_five_boots():
+def test_deleted_pods_of_changing_templates_back_off_their_namespace_after_five_boots():
     record = WakeBackoff()
     for cpu in range(1, 6):
         assert not record.active(NOW)
@@ -92,7 +92,7 @@ def test_withdrawn_pods_of_changing_templates_back_off_their_namespace_after_fiv
 
 
 @pytest.mark.parametrize(("history", "minutes"), [([[CRASHING], []], [30]), ([[RECOVERED], []], [])])
-def test_other_outcome_ends_a_row_of_withdrawals_and_is_not_made_worse_by_it(history, minutes):
+def test_other_outcome_ends_a_row_of_deletions_and_is_not_made_worse_by_it(history, minutes):
     record = WakeBackoff()
     for _ in range(4):
         record = boot(record, pod(), [])
