@@ -236,8 +236,8 @@ class WakePlanner:
             return PodVerdict(f"it wakes no machine, because {reason}")
         if not self._pools:
             return PodVerdict("it wakes no machine, because no pool has spec.wakeOnDemand")
-        if wait := self.room_waits.get(pod.uid):
-            return PodVerdict(wait.describe())
+        if pod.uid in self.room_waits:
+            return PodVerdict(self.room_waits[pod.uid].describe())
         choice = self._choose(explain=pod.key)
         chosen, machines = choice.placed.get(pod.key), choice.rejected
         if chosen is not None:

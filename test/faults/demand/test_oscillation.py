@@ -1,6 +1,5 @@
 """CronJobs do not make wake on demand power-cycle machines. The boots come from the power ledger."""
 
-import math
 from itertools import pairwise
 
 import pytest
@@ -31,10 +30,9 @@ def test_cron_job_with_pauses_above_the_idle_timeout_boots_one_machine_only_six_
 
 
 @pytest.mark.exhaustive
-def test_cron_job_that_arrives_during_the_shutdown_boots_each_machine_only_for_every_fourth_run():
+def test_cron_job_that_arrives_during_the_shutdown_waits_for_the_same_machine():
     tasks, result = run_cron_job(IDLE_TIMEOUT + 30, HOUR)
-    for machine in MACHINES:
-        assert 1 <= sum(boot.machine == machine.name for boot in result.boots) <= math.ceil(len(tasks) / 4)
+    assert [boot.machine for boot in result.boots] == ["a"] * (len(tasks) // 2)
     assert sum(pod.started is not None for pod in result.pods) == len(tasks)
 
 

@@ -257,7 +257,7 @@ VIOLATIONS = {
         NoJobsWhileReclaimed,
         lambda: booted().put("reclaim", "m", spec={"slotRef": {"name": "m"}}).job("s", "shutdown").command("off", "s"),
     ),
-    "S19": (ReadyOnlyAfterBoot, lambda: booting().claim("c", "ready")),
+    "S19": (ReadyOnlyAfterBoot, lambda: booting().claim("c", "ready").power("up")),
     "S18 claimed": (NoObsoleteJobUnsuspended, lambda: booted().job("s", "shutdown").unsuspend("s")),
     "S18 not claimed": (NoObsoleteJobUnsuspended, lambda: HistoryBuilder().job("s", "startup").unsuspend("s")),
     "S10 no slot": (AllowedTargets, lambda: booted().delete("slot", "m").command("off", "c-startup")),

@@ -147,6 +147,7 @@ class ReadyOnlyAfterBoot(Monitor):
 
     def __init__(self) -> None:
         self._booting: set[str] = set()
+        self._early: dict[str, ObjectChange] = {}
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if isinstance(entry, PowerCommand):
@@ -155,10 +156,17 @@ class ReadyOnlyAfterBoot(Monitor):
         elif isinstance(entry, PowerChange):
             if entry.power == "up":
                 self._booting.discard(entry.machine)
+                # Of the entries with the same time, power changes come last.
+                if (early := self._early.pop(entry.machine, None)) and early.at < entry.at:
+                    yield f"claim {early.name} became ready before its machine had booted"
         elif entry.kind == "claim" and entry.before and entry.after:
             is_passing_gate = (phase(entry.before), phase(entry.after)) == ("booting", "ready")
-            if is_passing_gate and entry.after["spec"]["slotRef"]["name"] in self._booting:
-                yield f"claim {entry.name} became ready before its machine had booted"
+            if is_passing_gate and (slot := entry.after["spec"]["slotRef"]["name"]) in self._booting:
+                self._early.setdefault(slot, entry)
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        del state
+        yield from (f"claim {early.name} became ready, and its machine never booted" for early in self._early.values())
 
 
 class ReadyOrEndedInTime(Monitor):
