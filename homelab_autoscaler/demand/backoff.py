@@ -85,13 +85,15 @@ def _observe(
 ) -> WakeBackoff:
     outcomes, ready = dict(record.outcomes), set()
     created_at = claim.metadata.creation_timestamp or now
+    settles_at = settled_at(view, claim, settings, now) or now
+    is_settled = _is_idle_release(claim) or (claim.wants_machine and now >= settles_at)
     for pod in chain.from_iterable(map(view.pods_of_template, record.outcomes)):
         # The pods of earlier boots may still exist. A terminating pod turns unready without having failed.
         if pod.deleting or (pod.state.scheduled_at or now) < created_at:
             continue
         key = template_key(pod)
         if not pod.state.node_name:
-            is_rejected = _is_rejected(pod, claim, view, settings, now)
+            is_rejected = is_settled and _is_rejected(pod, claim, view, settings, now)
             outcome = WakeOutcome.UNSCHEDULABLE if is_rejected else WakeOutcome.DELETED
         elif pod.state.node_name != claim.status.node_name:
             outcome = WakeOutcome.UNUSED
@@ -106,8 +108,7 @@ def _observe(
 def _is_rejected(pod: PodSummary, claim: NodeClaim, view: ClusterView, settings: Settings, now: datetime) -> bool:
     """Return whether the scheduler has had time to place the pod on the machine, and has not done so."""
     since, ready_at = pod.state.unschedulable_since, claim.status.ready_at
-    is_settled = claim.wants_machine and now >= (settled_at(view, claim, settings, now) or now)
-    if since is None or ready_at is None or not (is_settled or _is_idle_release(claim)):
+    if since is None or ready_at is None:
         return False
     users = (other for other in view.pods_on(claim.status.node_name) if other.state.resource_claims and not other.ended)
     if pod.state.resource_claims and any(users):

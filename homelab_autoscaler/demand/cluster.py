@@ -23,6 +23,7 @@ from homelab_autoscaler.demand.pod_fit.device_summaries import (
 )
 from homelab_autoscaler.demand.pod_fit.devices import Devices
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
+from homelab_autoscaler.demand.pod_fit.rejection import RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.volumes import Storage
 from homelab_autoscaler.lifecycle.snapshot_readers import (
@@ -35,6 +36,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 from homelab_autoscaler.slot.device_conflicts import device_index_keys, find_lost_device
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
+from homelab_autoscaler.slot.remembered_node import DRIVER, LABEL, RESOURCE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -97,6 +99,17 @@ class ClusterView:
         """Return the needs of a pending pod, including those of its volumes and, if they can be read, its devices."""
         needs = self.storage.needs_of(pod)
         return self.devices.add_needs(pod, needs) if SliceSummary in self.objects else needs
+
+    @cached_property
+    def needed_features(self) -> set[str]:
+        """What the unschedulable pods need, as keys of `RememberedNode.missing`. `DRIVER` stands for any driver."""
+        pending = {self.needs_of(pod) for pod in self.pods_on("") if pod.state.unschedulable_since and not pod.deleting}
+        rules = [rule for needs in pending for rule in needs.rules]
+        return {
+            *(RESOURCE + name for needs in pending for name, _ in needs.requests),
+            *(LABEL + entry.key for rule in rules for term in rule.terms for entry in term),
+            *(DRIVER for rule in rules if rule.rejection.cause is RejectionCause.DEVICE),
+        }
 
     def rooms_of(self, nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict[str, Room]:
         """Return the current room of each node, with its DRA drivers. Compare it with `needs_of`."""

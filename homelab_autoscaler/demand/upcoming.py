@@ -6,24 +6,19 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.meta import format_time
-from homelab_autoscaler.demand.pod_fit.rejection import RejectionCause
 from homelab_autoscaler.slot.remembered_node import (
     DRIVER,
     FEATURE_WAIT,
     FIRST_DRIVER,
-    LABEL,
-    RESOURCE,
     RememberedNode,
     describe_keys,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
     from datetime import datetime
 
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.demand.cluster import ClusterView
-    from homelab_autoscaler.demand.pod_fit.needs import Needs
     from homelab_autoscaler.settings import Settings
 
 
@@ -46,9 +41,9 @@ def find_feature_wait(view: ClusterView, slot: Node, now: datetime) -> FeatureWa
     until = record.waiting_since + FEATURE_WAIT
     if not record.waiting_since <= now < until:
         return None
-    pending = (pod for pod in view.pods_on("") if pod.state.unschedulable_since and not pod.deleting)
     is_expected = any(record.missing.get(key) == 0 for key in record.features)
-    if not is_expected and not any(_needs_any(view.needs_of(pod), record.missing) for pod in pending):
+    needed = (DRIVER if key.startswith(DRIVER) else key for key in record.missing)
+    if not is_expected and view.needed_features.isdisjoint(needed):
         return None
     keys = [key for key in record.missing if key != FIRST_DRIVER]
     missing = describe_keys(keys, len(keys)) or "a DRA driver"
@@ -64,12 +59,3 @@ def settled_at(view: ClusterView, claim: NodeClaim, settings: Settings, now: dat
     arrived_at = record.arrived_at if record and record.arrived_at and record.arrived_at <= now else None
     start = max(claim.status.ready_at, arrived_at or claim.status.ready_at)
     return max(start + timedelta(seconds=settings.wake_settle_time), wait.until if wait else start)
-
-
-def _needs_any(needs: Needs, features: Collection[str]) -> bool:
-    if any(RESOURCE + name in features for name, _ in needs.requests):
-        return True
-    if any(LABEL + entry.key in features for rule in needs.rules for term in rule.terms for entry in term):
-        return True
-    needs_driver = any(rule.rejection.cause is RejectionCause.DEVICE for rule in needs.rules)
-    return needs_driver and any(key.startswith(DRIVER) for key in features)

@@ -115,8 +115,9 @@ def _track(
         return replace(old, missing=missing, boot=boot, waiting_since=now)
     if boot != old.boot or old.waiting_since is None:
         return replace(old, missing={key: boots for key, boots in missing.items() if boots}, waiting_since=None)
-    if old.waiting_since <= now < old.waiting_since + FEATURE_WAIT:
-        return replace(old, missing=missing, arrived_at=now if old.missing.keys() - absent else old.arrived_at)
+    if now < old.waiting_since + FEATURE_WAIT:
+        arrived_at = now if old.missing.keys() - absent else old.arrived_at
+        return replace(old, missing=missing, waiting_since=min(old.waiting_since, now), arrived_at=arrived_at)
     if not may_count and any(key.startswith(DRIVER) for key in absent & old.features):
         return old
     # A feature that is only configured is not counted, because there is nothing to forget.
@@ -143,7 +144,7 @@ def _node_labels(snapshot: SlotSnapshot, node: CoreNode) -> dict[str, str]:
 
 
 def _held_labels(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) -> dict[str, str]:
-    """Return the remembered labels that an agent has removed or switched off. A user's change is not among them."""
+    """Return the remembered labels that an agent has removed or set to false. A user's change is not among them."""
     is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
     is_down = not is_starting and (snapshot.power is not PowerState.ON or node.spec.unschedulable)
     is_off = node.status_unknown or is_suspended(node)
