@@ -44,6 +44,7 @@ class DoctorCheck(StrEnum):
     WAKE_ON_DEMAND = "WakeOnDemand"
     UPS = "UPS"
     MAINTENANCE = "Maintenance"
+    ROLLOUTS = "Rollouts"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 

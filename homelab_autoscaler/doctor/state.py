@@ -18,6 +18,8 @@ from homelab_api.core.apps import Deployment
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.demand.cluster import ClusterView
+from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import ACTION_ACCOUNTS, LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
@@ -136,6 +138,7 @@ class DoctorState:
         has_previous_webhook: Whether that project's webhook configuration is known to exist.
         five_spot_controller: A message if the controller of finos/5-spot is known to run.
         five_spot_providers: The Deployments named `FIVE_SPOT_PROVIDER`, or None if they may not be read.
+        workloads: The DaemonSets, and the pods on kept Nodes. None if they may not be read.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
     """
@@ -164,6 +167,7 @@ class DoctorState:
     has_previous_webhook: bool = False
     five_spot_controller: str | None = None
     five_spot_providers: Sequence[Deployment] | None = ()
+    workloads: ClusterView | None = field(default_factory=lambda: ClusterView({}))
     probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
 
@@ -226,6 +230,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         five_spot_providers=_read_if_permitted(
             lambda: client.list(Deployment, field_selector=f"metadata.name={FIVE_SPOT_PROVIDER}").items
         ),
+        workloads=_read_if_permitted(lambda: read_kept_workloads(client, groups, slots)),
         at=clock.now(),
     )
 
@@ -236,6 +241,14 @@ def list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple[
         return tuple(obj for namespace in target.namespaces for obj in client.list(kind, namespace).items)
     except KindNotServedError:
         return ()  # The check of the CRDs reports this.
+
+
+def read_kept_workloads(client: Client, groups: Sequence[Group], slots: Sequence[Node]) -> ClusterView:
+    """Return `DoctorState.workloads`. This makes no request unless a Node is kept."""
+    pools = ClusterView({Group: groups})
+    kept = [slot.spec.kubernetes_node_name for slot in slots if slot.keeps_node(pools.group_of(slot))]
+    pods = [pod for name in kept for pod in client.list(PodSummary, field_selector=f"spec.nodeName={name}").items]
+    return ClusterView({PodSummary: pods, DaemonSetSummary: client.list(DaemonSetSummary).items if kept else ()})
 
 
 def _list_schedules(client: Client, target: DoctorTarget) -> Sequence[ScheduledMachine]:

@@ -23,7 +23,7 @@ from homelab_autoscaler.cli.errors import CommandError, CommandExitCode
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.doctor import autoscaler, conditions, devices, features, migration, pool
+from homelab_autoscaler.doctor import autoscaler, conditions, devices, features, migration, pool, rollouts
 from homelab_autoscaler.doctor import cluster as installation
 from homelab_autoscaler.doctor.finding import CheckOutcome
 from homelab_autoscaler.doctor.state import DoctorTarget, list_in_pools, read_doctor_state
@@ -63,6 +63,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     features.check_wake_on_demand,
     features.check_ups,
     features.check_maintenance,
+    rollouts.check_rollouts,
     conditions.check_conditions,
     autoscaler.check_autoscaler,
 )

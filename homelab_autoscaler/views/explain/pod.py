@@ -10,6 +10,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import Group, Node, PowerState
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
+from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.demand import reported_trigger
 from homelab_autoscaler.views.explain.features import pool_conditions
@@ -88,10 +89,15 @@ def explain_pod(
     """Explain a pod with the limits that the running operator reports in the status of its pools."""
     groups = view.all(Group)
     verdict = WakePlanner(view, reported_trigger(groups), settings, now).explain(pod)
+    waits = RolloutPlanner(view, reported_trigger(groups), settings, now).plan().waits
+    wait = next((wait for wait in waits if any(other.uid == pod.uid for other in wait.rollout.pods)), None)
     bound = (slot for slot in view.all(Node) if slot.spec.kubernetes_node_name == pod.state.node_name)
     slot = verdict.slot or next(bound, None)
     actions = [Action(f"Show the state of machine {slot.name}", commands.own("explain", slot.name))] if slot else []
-    if slot and pod.state.node_name and pod.state.phase == "Pending" and slot.status.power_state is PowerState.OFF:
+    is_off = slot is not None and slot.status.power_state is PowerState.OFF
+    if wait and wait.blocker:
+        actions.append(Action(wait.fix, None))
+    elif slot and is_off and not wait and pod.state.phase == "Pending" and _has_node_name(pod):
         advice = f"A pod with spec.nodeName wakes no machine. Use a node selector for {names.LABEL_HOSTNAME}, or run"
         actions.append(Action(advice, commands.own("claim", slot.name)))
     if pod.state.unschedulable_since is not None:
@@ -99,7 +105,7 @@ def explain_pod(
     return PodExplanation(
         namespace=pod.namespace,
         name=pod.name,
-        summary=_summary(pod, verdict.message),
+        summary=sentence(sanitize_message(wait.message)) if wait else _summary(pod, verdict.message),
         machine=slot.name if slot else None,
         machines=tuple(_verdict(name, why, commands) for name, why in sorted(verdict.machines.items())),
         conditions=tuple(_conditions(pod, groups)),
@@ -119,6 +125,11 @@ def explain_pod_partly(
     conditions = () if ignored else (denied, *_conditions(pod, groups))
     actions = (_describe_action(pod, commands),)
     return PodExplanation(pod.namespace, pod.name, _summary(pod, verdict), None, (), conditions, actions)
+
+
+def _has_node_name(pod: PodSummary) -> bool:
+    """Return whether the pod was created on its node, without the scheduler."""
+    return bool(pod.state.node_name) and not pod.state.awaits_kubelet
 
 
 def _summary(pod: PodSummary, verdict: str) -> str:

@@ -26,7 +26,7 @@ from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.deadlines import cordon_extension_end
 from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
-from homelab_autoscaler.claim.sources import ADOPTION, SCHEDULE, describe_requester, source_of
+from homelab_autoscaler.claim.sources import ADOPTION, ROLLOUT, SCHEDULE, describe_requester, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
 from homelab_autoscaler.demand.idle import is_released_when_idle, stored_need
 from homelab_autoscaler.lifecycle import events
@@ -280,6 +280,8 @@ def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
     if claim is not None and source_of(claim) is SCHEDULE:
         afterwards = "" if has_grace_period(snapshot) else ", and then for as long as a pod needs it"
         stays_on = f"It stays on until the window of its schedule closes{afterwards}."
+    elif claim is not None and source_of(claim) is ROLLOUT:
+        stays_on = "It stays on until the rollout has ended or timed out, and while its node is cordoned."
     elif claim is not None and cordon_extension_end(claim, snapshot.node, snapshot.now):
         stays_on = "It stays on until its claim expires, and the claim is extended while the node is cordoned."
     elif claim is not None and claim.spec.expires_at:
