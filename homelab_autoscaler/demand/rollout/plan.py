@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.meta import abbreviate, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
-from homelab_autoscaler.claim.availability import ObstacleKind, find_obstacles, is_ready_for_handover
+from homelab_autoscaler.claim.availability import find_obstacles, is_ready_for_handover
 from homelab_autoscaler.claim.sources import ROLLOUT, source_of
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.rollout.detect import find_daemon_set_rollouts, find_pod_rollouts
 from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at
+from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -40,15 +41,6 @@ _MIN_AVAILABLE_TIME: Final = timedelta(seconds=30)
 _DAY: Final = timedelta(days=1)
 _MAX_DAILY_WAKES: Final = 6
 _BLOCKED_RECHECK: Final = timedelta(seconds=30)
-_SHUTTING_DOWN: Final = frozenset(
-    {
-        ObstacleKind.CLAIMED,
-        ObstacleKind.ON,
-        ObstacleKind.KUBELET_ALIVE,
-        ObstacleKind.JOB_RUNNING,
-        ObstacleKind.SHUTDOWN_PENDING,
-    }
-)
 # These limits keep a record readable.
 _MAX_DAEMON_SETS: Final = 512
 _MAX_ACTIVE: Final = 16
@@ -73,7 +65,9 @@ class Wait(NamedTuple):
     def message(self) -> str:
         """The text for events, `doctor` and `explain`."""
         waits = f"{self.rollout.subject} waits for machine {self.slot.name}"
-        return f"{waits}, which is not woken because {self.blocker}" if self.blocker else f"{waits}, which is woken"
+        return (
+            f"{waits}, which is not woken because {self.blocker}" if self.blocker else f"{waits}, which is being woken"
+        )
 
     @property
     def fix(self) -> str:
@@ -254,7 +248,9 @@ class RolloutPlanner:
     def _why_unavailable(self, machine: _Machine) -> str:
         """Return what outranks a wake, or "". A shutdown only delays it."""
         inputs, now = machine.inputs, self._now
-        obstacles = (entry for entry in find_obstacles(inputs, now, self._settings) if entry.kind not in _SHUTTING_DOWN)
+        obstacles = (
+            entry for entry in find_obstacles(inputs, now, self._settings) if entry.kind not in ENDED_BY_SHUTDOWN
+        )
         closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), now)
         if machine.is_on and machine.is_requested:
             return ""

@@ -29,6 +29,7 @@ from homelab_api.core import Secret
 from homelab_api.v2alpha1.pod import MIN_JOB_TTL
 from homelab_autoscaler.provider.errors import CallError
 from virtual.cluster import NAMESPACE, VirtualCluster
+from virtual.daemon_sets import DaemonSet
 from virtual.drivers import redfish_slot_spec
 from virtual.dry_run import predict
 from virtual.operator import OperatorKilled
@@ -174,6 +175,10 @@ class VirtualPool(PoolClient):
                 self._sample_target(settled=True)
                 return
         raise AssertionError(f"the operator never becomes idle\n{self._cluster.describe()}")
+
+    def create_daemon_set(self) -> DaemonSet:
+        """Create a DaemonSet that tolerates every taint."""
+        return DaemonSet(self._cluster)
 
     def after_write(self, matches: Callable[[WriteRequest], bool], action: Callable[[], object]) -> None:
         """Call `action` once, right after the first successful operator write that matches."""

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from harness.record import ObjectChange, PowerCommand
+from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -167,6 +168,8 @@ def _flatten(value: Any, path: str, names: NameNormalizer) -> Iterator[tuple[str
                 key = f"{entry['key']}:{entry['effect']}"
             yield from _flatten(entry, f"{path}.{names.normalize(str(key))}", names)
     elif isinstance(value, str):
+        if path.endswith(RolloutRecord.annotation):  # Its keys are digests of UIDs.
+            value = re.sub(r"\b[0-9a-f]{10}\b", "<digest>", value)
         yield path, _UID.sub("<uid>", _TIMESTAMP.sub("<timestamp>", names.normalize(value)))
     elif path.endswith(".disabledGeneration"):
         # The value depends on whether a user edited the spec before the controller saw it. Only its presence matters.

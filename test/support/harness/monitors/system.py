@@ -22,6 +22,9 @@ _HOT_LOOP_WRITES: Final = 60
 """This many consecutive operator writes per slot without any other activity count as a hot loop."""
 
 
+_BACKGROUND = frozenset({"Maintenance", "Rollout"})
+
+
 class _Counts(NamedTuple):
     """The number of claimed machines and of slots from time `at` on."""
 
@@ -42,7 +45,7 @@ class TargetSizeMatchesClaims(Monitor):
         if isinstance(entry, ObjectChange) and entry.kind in {"claim", "slot"}:
             specs = (claim["spec"] for claim in state.all("claim") if requests_machine(claim))
             claimed = {
-                spec["slotRef"]["name"] for spec in specs if spec.get("request", {}).get("call") != "Maintenance"
+                spec["slotRef"]["name"] for spec in specs if spec.get("request", {}).get("call") not in _BACKGROUND
             }
             slots = {slot["metadata"]["name"] for slot in state.all("slot")}
             self._counts.append(_Counts(entry.at, len(claimed & slots), len(slots)))

@@ -8,6 +8,7 @@ from harness.scenarios.maintenance import MAINTENANCE_SCENARIOS
 from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
+from harness.scenarios.rollouts import ROLLOUT_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
 from harness.scenarios.takeover import TAKEOVER_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
@@ -24,6 +25,7 @@ FEATURES = {
     "ups": UPS_SCENARIOS,
     "maintenance": MAINTENANCE_SCENARIOS,
     "wake on demand": WAKE_SCENARIOS,
+    "rollouts": ROLLOUT_SCENARIOS,
     "takeover": TAKEOVER_SCENARIOS,
     "cluster api": CAPI_SCENARIOS,
 }

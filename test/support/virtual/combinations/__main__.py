@@ -15,7 +15,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m virtual.combinations", description=__doc__)
     parser.add_argument("first", type=int, help="the first seed")
     parser.add_argument("count", type=int, nargs="?", default=1, help="the number of seeds")
-    parser.add_argument("--opt-in", action="store_true", help="add wake on demand, a UPS and maintenance wake")
+    parser.add_argument("--opt-in", action="store_true", help="add the features that a Group has to enable")
     parser.add_argument("--keep-off", action="store_true", help="let users keep machines off")
     arguments = parser.parse_args()
     seeds_by_guarantee = defaultdict(list)

@@ -1,4 +1,4 @@
-"""A random pool that also uses wake on demand, a UPS or maintenance wake."""
+"""A random pool that also uses wake on demand, a UPS, maintenance wake or rollouts."""
 
 from __future__ import annotations
 
@@ -9,14 +9,16 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
+from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.ups.state import resume_annotation
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS
-from kube_sandbox.kubelet.runtime import RUN_SECONDS, STOP_SECONDS
+from kube_sandbox.kubelet.runtime import READY_SECONDS, RUN_SECONDS, STOP_SECONDS
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.combinations.homelab import Homelab
+from virtual.daemon_sets import DaemonSet
 from virtual.devices import GPU, report_gpus
 from virtual.drivers import redfish_slot_spec
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
@@ -34,6 +36,8 @@ HOSTNAME: Final = "kubernetes.io/hostname"
 
 class OptInHomelab(Homelab):
     """Adds the actions of the features that a Group has to enable."""
+
+    daemon_set: DaemonSet | None = None
 
     def build(self) -> None:
         super().build()
@@ -129,9 +133,9 @@ class OptInHomelab(Homelab):
         return f"{pod.name} is deleted"
 
     def workloads(self) -> list[Pod]:
-        """Return the pods that are pending or running, except those of power Jobs."""
+        """Return the pods that are pending or running, except those of power Jobs and DaemonSets."""
         pods = (pod for pod in self.cluster.pods() if names.LABEL_JOB_TYPE not in pod.metadata.labels)
-        return [pod for pod in pods if not pod.deleting and pod.status.phase not in {"Succeeded", "Failed"}]
+        return [pod for pod in pods if needs_eviction(pod) and not pod.deleting]
 
     def set_ups(self, _: Machine) -> str:
         times = {"shedAfter": self._rng.choice(("20s", "2m")), "resumeAfter": self._rng.choice(("0s", "1m", "5m"))}
@@ -193,6 +197,19 @@ class OptInHomelab(Homelab):
         claim = self.active_claim(machine)
         return self.cordon(machine) if claim is not None and claim.spec.request.call is Call.MAINTENANCE else ""
 
+    def keep_nodes_for_rollouts(self, _: Machine) -> str:
+        self.cluster.apply_group(nodeObjects="Keep")
+        return self._set_field("wakeForRollouts", True)
+
+    def roll_out(self, _: Machine) -> str:
+        """Create the DaemonSet, or change its image. Some versions never become ready."""
+        if self.daemon_set is None:
+            self.daemon_set = DaemonSet(self.cluster, **self._rng.choice(({}, {}, {"tolerations": []})))
+            return "a DaemonSet is created"
+        seconds = self._rng.choice(("0", "0", "40", "-1"))
+        self.daemon_set.set_image(f"v{next(self._numbers)}-new", {READY_SECONDS: seconds})
+        return f"the DaemonSet gets a version that is ready after {seconds} s"
+
     def _set_field(self, field: str, value: JsonObject | None) -> str:
         if value is None and field not in self.cluster.raw(names.GROUP, "groups", "pool")["spec"]:
             return ""
@@ -226,6 +243,11 @@ OPT_IN_FEATURES: Final[dict[str, tuple[Callable[[OptInHomelab, Machine], str], .
         OptInHomelab.set_maintenance,
         OptInHomelab.remove_maintenance,
         *(OptInHomelab.claim_woken_machine, OptInHomelab.cordon_for_upgrade, Homelab.uncordon) * 3,
+    ),
+    "rollouts": (
+        OptInHomelab.keep_nodes_for_rollouts,
+        OptInHomelab.claim_woken_machine,
+        *(OptInHomelab.roll_out,) * 8,
     ),
 }
 """Like `FEATURES`. The first action of each feature enables it."""
