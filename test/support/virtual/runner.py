@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 import os
+import traceback
 import zlib
 from dataclasses import replace
 from datetime import timedelta
@@ -274,7 +275,7 @@ class VirtualRunner:
                 pool.settle(IDLE_SECONDS_AFTER_FAULT if first_injector.triggered.is_set() else IDLE_SECONDS)
                 ended_at = cluster.time.now()
             except AssertionError as error:
-                failure = str(error)
+                failure = str(error) or traceback.format_exc()  # A plain `assert` has no message.
                 if cluster.operator is not None:
                     cluster.operator.bugs.clear()
             history = cluster.history(

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Final
 
 from harness.scenarios.lifecycle import Scenario, boot_and_shut_down, wait_until_asleep
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.slot.rollout_record import RolloutRecord
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -20,9 +19,8 @@ def _keep_node(pool: VirtualPool, machine: str) -> None:
 def wake_for_rollout(pool: VirtualPool, machine: str) -> None:
     """A new DaemonSet wakes the machine once, and becomes available."""
     agent = pool.create_daemon_set()
-    pool.until("woken", lambda: any(claim.spec.request.call is Call.ROLLOUT for claim in pool.claims()))
-    pool.until("finished", lambda: bool((RolloutRecord.read(pool.slot(machine)) or RolloutRecord()).finished))
-    assert agent.is_rolled_out()
+    pool.until("rolled out", agent.is_rolled_out)
+    assert [claim.spec.request.call for claim in pool.claims() if claim.wants_machine] == [Call.ROLLOUT]
 
 
 ROLLOUT_SCENARIOS: Final = (
