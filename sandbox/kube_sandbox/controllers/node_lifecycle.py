@@ -66,6 +66,7 @@ class NodeLifecycleController(Controller[str]):
         self._grace = grace
         self._startup_grace = startup_grace
         self._health: dict[str, _NodeHealth] = {}
+        self._ready_status: dict[str, str] = {}
         self._nodes = self.informer(resources.NODES)
         self._leases = self.informer(resources.LEASES)
         self._pods = self.informer(resources.PODS)
@@ -76,6 +77,7 @@ class NodeLifecycleController(Controller[str]):
         name = objects.name(cast("JsonObject", new or old))
         if new is None:
             self._health.pop(name, None)
+            self._ready_status.pop(name, None)
             return
         self._observe_heartbeat(name)
         self.queue.add(name)
@@ -125,8 +127,11 @@ class NodeLifecycleController(Controller[str]):
         if remaining <= 0 and (ready is None or ready.get("status") != "Unknown"):
             node = await self._mark_unknown(node, never_posted=ready is None)
         node = await self._sync_taints(node)
-        if objects.condition(node, "Ready") is not None and not objects.condition_is(node, "Ready"):
+        status = (objects.condition(node, "Ready") or {}).get("status", "True")
+        # Only at a change, because a kubelet that is booting starts pods before its node is Ready.
+        if status not in {"True", self._ready_status.get(key)}:
             await self._mark_pods_not_ready(key)
+        self._ready_status[key] = status
         return remaining if remaining > 0 else None
 
     async def _mark_unknown(self, node: JsonObject, *, never_posted: bool) -> JsonObject:

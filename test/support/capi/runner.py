@@ -81,7 +81,7 @@ def run_capi_scenario(scenario, fault, at, choose, shuffle):
             end = cluster.seconds + _IDLE_SECONDS
             cluster.wait("the idle period has passed", lambda: cluster.seconds >= end, step=5)
         except AssertionError as error:
-            failure = str(error)
+            failure = str(error) or traceback.format_exc()
             cluster.operator.bugs.clear()
         outcome = cluster.outcome()
     violations = sorted(cluster.monitor.violations)

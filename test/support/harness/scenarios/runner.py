@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+import traceback
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Self
 
@@ -71,7 +72,7 @@ def run_scenario(
                     supervisor.settle()
                 ended_at = datetime.now(UTC)
             except AssertionError as error:
-                failure = str(error)
+                failure = str(error) or traceback.format_exc()
         finally:
             for manager in managers:
                 manager.close()
