@@ -1,5 +1,6 @@
 """Runs a Cluster API scenario on virtual time, with a fault at one write of the operator."""
 
+import traceback
 from collections import Counter
 
 from harness.faults.injector import FaultInjector, NameNormalizer
