@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 import structlog
 from home.cluster import HomeCluster
 from home.controllers import owner_kind
-from home.workload import NAMESPACE, POOL, Workload, total_hours
+from home.workload import KEPT, NAMESPACE, POOL, Workload, total_hours
 from observed.table import report
 from virtual.cluster import VirtualCluster
 from virtual.longhorn import Longhorn
@@ -40,6 +40,7 @@ RELEASE_SECONDS = 3 * MINUTE
 CORDON_BAR_MINUTES = 10
 """An idle release waits five minutes for Longhorn's budget before it gives up."""
 CAME_BACK_SECONDS = 10 * MINUTE
+HELM_TIMEOUT = 5 * MINUTE
 
 
 class Observer:
@@ -137,6 +138,15 @@ def powered_periods(home: HomeCluster, machine: str) -> list[tuple[float, float]
     return [(on, off) for on, off in list(pairwise([*times, home.now]))[::2] if off > 0]
 
 
+def count_needless_boots(home: HomeCluster, seen: Observer, machine: str, periods: list[tuple[float, float]]) -> int:
+    """Count the boots during which no pod waited for the machine. A rollout justifies one boot of the kept Node."""
+    boots = [on for on, _ in periods if on > 0]
+    needless = {on for on in boots if not any(start <= on <= end for start, end in seen.waits[machine])}
+    for start, end in home.rollouts if machine == KEPT else ():
+        needless.discard(next((on for on in boots if start <= on <= end), None))
+    return len(needless)
+
+
 def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
     """Replay one workload and report the results."""
     workload = Workload(seed, days)
@@ -164,9 +174,10 @@ def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
         report("machine hours / lower bound", hours / bound, RATIO_BAR)
     else:
         report("time on without naming a pod that needs the machine", seen.unexplained.total() / MINUTE, 0, "min")
-    boots = [(machine, on) for machine in POOL for on, _ in periods[machine] if on > 0]
-    needless = sum(not any(start <= on <= end for start, end in seen.waits[machine]) for machine, on in boots)
-    report("boots without a pod that needs the machine", needless, 0)
+    needless = sum(count_needless_boots(home, seen, machine, periods[machine]) for machine in POOL)
+    report("boots without a pod or a DaemonSet rollout that needs the machine", needless, 0)
+    in_time = sum(end - start <= HELM_TIMEOUT for start, end in home.rollouts)
+    report("DaemonSet rollouts that took longer than Helm waits", len(workload.daemon_set_rollouts) - in_time, 0)
     report("evicted Jobs", len(seen.evicted_jobs), 0)
     started = sum(map(len, seen.waits.values()))
     report("pods for the pool that never ran", sum(bool(app.machine) for _, app in workload.runs) - started, 0)

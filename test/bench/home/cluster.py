@@ -20,7 +20,7 @@ from home.controllers import (
     owned_by,
     owner_kind,
 )
-from home.workload import HOSTNAME, NAMESPACE, POOL, SMALL_NODES, STOP_SECONDS, App
+from home.workload import DAEMON_SETS, HOSTNAME, KEPT, NAMESPACE, POOL, SMALL_NODES, STOP_SECONDS, App
 from homelab_api.v2alpha1 import Node
 from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.install.pool import group_manifest, slot_manifest
@@ -46,6 +46,7 @@ class HomeCluster:
         self.cluster = cluster
         self.workload = workload
         self.descheduled = 0
+        self.rollouts: list[tuple[float, float]] = []  # The start and end of each finished DaemonSet rollout.
         self._api = cluster.plane.server.local()
         self._rng = random.Random(0)
         self._cron_jobs: dict[str, JsonObject] = {}
@@ -101,8 +102,8 @@ class HomeCluster:
 
     def _install_apps(self) -> None:
         self.cluster.create_namespace(NAMESPACE)
-        add_local_volume(self.cluster, "big", NAMESPACE)
-        DaemonSet(self.cluster, "cilium", NAMESPACE)
+        add_local_volume(self.cluster, KEPT, NAMESPACE)
+        self.daemon_sets = {name: DaemonSet(self.cluster, name, NAMESPACE) for name in DAEMON_SETS}
         for app in self.workload.apps:
             if app.claim:
                 self._add_longhorn_volume(app.claim)
@@ -129,6 +130,7 @@ class HomeCluster:
         workload, tasks = self.workload, []
         steps = [(at, self._run, (app,)) for at, app in workload.runs]
         steps += [(at, self._roll_out, (app, at)) for at, app in workload.rollouts]
+        steps += [(at, self._roll_out_daemon_set, (name, at)) for at, name in workload.daemon_set_rollouts]
         steps += [(at, self._deschedule, ()) for at in cron(5 * MINUTE, workload.seconds, 2 * MINUTE)]
         steps += [(at, None, ()) for at in cron(every, workload.seconds)]
         steps.append((workload.reboot[0], self._reboot, (workload.reboot[1],)))
@@ -164,6 +166,12 @@ class HomeCluster:
         await self._api.patch(path, {"spec": spec | {"replicas": app.replicas}})
         if app.kind == "StatefulSet":
             await self._api.delete(resources.path(resources.PODS, NAMESPACE, f"{app.name}-0"))
+
+    async def _roll_out_daemon_set(self, name: str, version: int) -> None:
+        begin = self.now
+        self.daemon_sets[name].set_image(f"{name}:{version}")
+        await self._wait_until(self.daemon_sets[name].is_rolled_out)
+        self.rollouts.append((begin, self.now))
 
     async def _deschedule(self) -> None:
         nodes = self.nodes.where(lambda node: objects.name(node) != "host")

@@ -19,6 +19,11 @@ NAMESPACE: Final = "apps"
 HOSTNAME: Final = "kubernetes.io/hostname"
 GPU: Final = "nvidia.com/gpu"
 STOP_SECONDS: Final = 15
+KEPT: Final = "big"
+"""The machine with a local volume, whose Node is kept while it is off."""
+DAEMON_SETS: Final = ("cilium", "node-exporter", "csi-plugin")
+"""They tolerate every taint, so each of their rollouts needs the machine with the kept Node."""
+_SETTLE_SECONDS: Final = 30
 
 
 class Machine(NamedTuple):
@@ -78,6 +83,7 @@ class Workload:
         runs: When each Job is created, and when the GPU service is scaled up from zero, in order.
         rollouts: When an application gets a new version.
         reboot: When which small node is drained and rebooted.
+        daemon_set_rollouts: When a DaemonSet gets a new version.
     """
 
     def __init__(self, seed: int, days: int) -> None:
@@ -97,6 +103,9 @@ class Workload:
             (day + rng.randrange(DAY), rng.choice(services)) for day in cron(DAY, self.seconds) for _ in range(10)
         ]
         self.reboot = rng.randrange(HOUR, self.seconds - HOUR), rng.choice(list(SMALL_NODES))
+        self.daemon_set_rollouts = [
+            (day + rng.randrange(DAY - HOUR), name) for day in cron(DAY, self.seconds) for name in DAEMON_SETS
+        ]
 
     def _services(self) -> list[App]:
         rng = self._rng
@@ -149,14 +158,17 @@ class Workload:
     def ideal_periods(self, machine: str) -> list[tuple[int, int]]:
         """Return the periods with the least total time in which the machine can be on.
 
-        A period starts when work arrives, and includes the boot, the work, the idle timeout and the shutdown. Every way
-        to split the work into such periods is considered.
+        A period starts when work arrives, and includes the boot, the work, the idle timeout and the shutdown. A
+        DaemonSet rollout takes only its settle time, and has no idle timeout. Every way to split the work into such
+        periods is considered.
         """
-        runs = [(at, app.seconds) for at, app in self.runs if app.machine == machine]
+        runs = [(at, app.seconds + IDLE_TIMEOUT) for at, app in self.runs if app.machine == machine]
+        runs += [(at, _SETTLE_SECONDS) for at, _ in self.daemon_set_rollouts if machine == KEPT]
+        runs.sort()
 
         def period(group: Sequence[tuple[int, int]]) -> tuple[int, int]:
             ready = group[0][0] + POOL[machine].boot_seconds
-            end = max(max(at, ready) + seconds for at, seconds in group) + IDLE_TIMEOUT + STOP_SECONDS
+            end = max(max(at, ready) + seconds for at, seconds in group) + STOP_SECONDS
             return group[0][0], min(end, self.seconds)
 
         best: list[list[tuple[int, int]]] = [[]]  # best[n] covers the first n runs.

@@ -7,6 +7,7 @@ import pytest
 from devices.upsd import Upsd
 from environments.machines import GROUP, set_power_manually
 from environments.pool import GROUPS
+from environments.release import HelmRelease
 from environments.workload import NAMESPACE
 
 from homelab_api import names
@@ -87,6 +88,40 @@ def test_woken_machine_powers_off_despite_a_rollout_and_a_cron_job(
     assert {pod["spec"].get("nodeName") for pod in workload.pods("report")} - {None} == {always_on.node_name}
     assert pool.commands(machine) == ["on", "off"]
     installation.doctor()
+
+
+@pytest.mark.kubelet
+def test_helm_upgrade_of_a_daemon_set_boots_a_kept_node_once(
+    pool, installation, cluster, workload, machines, e2e_environment, tmp_path
+):
+    machine, other = machines  # The other machine has no slot, so its Node would block the rollout for good.
+    cluster.patch(POOL, {"spec": {"nodeObjects": "Keep", "wakeOnDemand": {"idleTimeout": "1h"}}})
+    pool.define(machine)
+    release = HelmRelease("agent", NAMESPACE, e2e_environment.kubeconfig, tmp_path)
+
+    def until_kept():
+        cluster.until(
+            "the node is kept", lambda: not pool.claims(machine) and condition_is(machine.node(), "Suspended")
+        )
+        cluster.until("its pod is not ready", lambda: machine.node_name not in workload.running("agent").values())
+        assert not machine.is_on()
+
+    pool.create_claim(machine)
+    pool.until_ready(machine)
+    release.install(workload.daemon_set("agent", e2e_environment.image, other.node_name))
+    pool.delete_claim(machine)
+    until_kept()
+    assert pool.commands(machine) == ["on", "off"]
+
+    release.upgrade(workload.daemon_set("agent", e2e_environment.upgrade_image, other.node_name))
+
+    images = {pod["spec"]["nodeName"]: pod["spec"]["containers"][0]["image"] for pod in workload.pods("agent")}
+    assert machine.node_name in images
+    assert set(images.values()) == {e2e_environment.upgrade_image}
+    assert [claim["spec"]["request"]["call"] for claim in pool.claims(machine)] == ["Rollout"]
+    until_kept()
+    installation.doctor()
+    assert (pool.claims(machine), pool.commands(machine)) == ([], ["on", "off"] * 2)
 
 
 @pytest.fixture

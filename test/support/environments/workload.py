@@ -4,6 +4,7 @@ from installed.cluster import RESTRICTED_SECURITY_CONTEXT
 
 from environments.cluster import KubectlCluster
 from environments.machines import GROUP
+from environments.release import tolerant_workload
 from homelab_api import names
 from kube_sandbox.apimachinery.objects import condition_is
 from kube_sandbox.apimachinery.quantity import parse_quantity
@@ -17,8 +18,8 @@ _VOLUME = f"/api/v1/persistentvolumes/{NAMESPACE}"
 _PDBS = f"/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets"
 
 
-def _on_node(name: str) -> dict:
-    return {"matchExpressions": [{"key": names.LABEL_HOSTNAME, "operator": "In", "values": [name]}]}
+def _on_node(name: str, operator: str = "In") -> dict:
+    return {"matchExpressions": [{"key": names.LABEL_HOSTNAME, "operator": operator, "values": [name]}]}
 
 
 class Workload:
@@ -96,6 +97,13 @@ class Workload:
         spec = {"schedule": "* * * * *", "jobTemplate": {"spec": job}, **limits}
         self._cluster.create(f"{_BATCH}/cronjobs", {"metadata": {"name": app}, "spec": spec})
 
+    def daemon_set(self, app: str, image: str, avoided_node: str) -> dict:
+        """Return a small DaemonSet that tolerates every taint, and runs on all nodes but one."""
+        container = self._container | {"image": image, "resources": {"requests": {"cpu": "10m"}}}
+        required = {"nodeSelectorTerms": [_on_node(avoided_node, "NotIn")]}
+        affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}
+        return tolerant_workload("DaemonSet", app, container, affinity=affinity)
+
     def job_results(self) -> list[bool]:
         """Return for each finished Job whether it succeeded."""
         jobs = self._cluster.items(f"{_BATCH}/jobs")
@@ -143,6 +151,12 @@ class Workload:
     def remove(self) -> None:
         path = f"/api/v1/namespaces/{NAMESPACE}"
         self._cluster.delete(path)
-        self._cluster.until("the workload is gone", lambda: not self._cluster.get(path))
+
+        def is_gone() -> bool:
+            # No kubelet removes a DaemonSet's pod from a kept Node that is off.
+            self._cluster.delete(f"{path}/pods?labelSelector=pod-template-generation&gracePeriodSeconds=0")
+            return not self._cluster.get(path)
+
+        self._cluster.until("the workload is gone", is_gone)
         self._cluster.delete(_VOLUME)
         self._cluster.until("the volume is gone", lambda: not self._cluster.get(_VOLUME))

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from virtual.cluster import VirtualCluster
 
-_NOT_ON_HOST: Final = {"key": "kubernetes.io/hostname", "operator": "NotIn", "values": ["host"]}
+_NOT_ON_HOST: Final = {"key": "node-role.kubernetes.io/control-plane", "operator": "DoesNotExist"}
 OFF_THE_HOST: Final = {
     "nodeAffinity": {
         "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [{"matchExpressions": [_NOT_ON_HOST]}]}
