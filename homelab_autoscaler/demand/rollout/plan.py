@@ -109,6 +109,10 @@ class _Machine:
     def is_requested(self) -> bool:
         return any(claim.wants_machine for claim in self.inputs.claims)
 
+    @property
+    def is_ready(self) -> bool:
+        return self.is_on and any(claim.phase is ClaimPhase.READY for claim in self.inputs.claims)
+
 
 class RolloutPlanner:
     """Plans for one view of the cluster at one time. It makes no API requests."""
@@ -120,12 +124,15 @@ class RolloutPlanner:
         self._plan = RolloutPlan()
         self._wakes: dict[str, dict[str, datetime]] = defaultdict(dict)
         """By namespace, when each rollout first woke a machine."""
+        self._timers: dict[str, datetime | None] = {}
+        """By rollout, since when it counts as available if it is now. None while one of its machines boots."""
 
     def plan(self) -> RolloutPlan:
         """Return the plan for all pools. Call this only once."""
         machines = list(self._find_machines())
         for machine in machines:
             self._count_wakes(machine.record)
+            self._merge_timers(machine)
         for machine in machines:
             self._plan.records.append((machine.inputs.slot, self._next_record(machine)))
         return self._plan
@@ -192,8 +199,7 @@ class RolloutPlanner:
     def _follow(self, machine: _Machine, rollout: Rollout) -> ActiveRollout | None:
         """Return the updated entry of an active rollout, or None if it has ended."""
         inputs, now, entry = machine.inputs, self._now, machine.record.active[rollout.key]
-        is_ready = machine.is_on and any(claim.phase is ClaimPhase.READY for claim in inputs.claims)
-        available_since = min(entry.available_since or now, now) if is_ready and rollout.is_available else None
+        available_since = self._timers.get(rollout.key) if machine.is_ready and rollout.is_available else None
         entry = replace(entry, since=min(entry.since, now), available_since=available_since)
         times = (
             ends_at(entry, inputs.slot, inputs.claims, inputs.node),
@@ -261,6 +267,13 @@ class RolloutPlanner:
         for key, wake in record.wakes.items():
             times = self._wakes[wake.namespace]
             times[key] = min(wake.at, times.get(key, wake.at))
+
+    def _merge_timers(self, machine: _Machine) -> None:
+        """Give the machines of a rollout one timer, because the first to leave makes it unavailable for the others."""
+        is_booting = machine.is_requested and not machine.is_ready
+        for key, entry in machine.record.active.items():
+            since = self._timers.get(key, self._now)
+            self._timers[key] = None if is_booting or since is None else min(since, entry.available_since or since)
 
     def _report(self, machine: _Machine, rollout: Rollout, blocker: str) -> None:
         if not machine.is_on:

@@ -90,6 +90,20 @@ def test_upgrade_wakes_all_machines_and_releases_none_before_it_has_been_availab
     assert warnings(cluster) == []
 
 
+@pytest.mark.slow
+def test_machines_are_released_together_although_one_becomes_ready_later(cluster):
+    agent = sleeping_pool(cluster, "ab", graceful=True)
+    cluster.set_taints({"key": "example.com/starting", "effect": "NoSchedule"}, machine="b")
+    cluster.apply_group(nodeReadinessTaints=[{"key": "example.com/starting", "effect": "NoSchedule"}])
+    agent.set_image("v2")
+    cluster.until("rolled out", agent.is_rolled_out, within=60)
+    cluster.run(45)
+    assert sorted(cluster.phase(claim) for claim in cluster.claims() if claim.active) == ["booting", "ready"]
+    cluster.set_taints(machine="b")
+    wait_until_off(cluster, within=120)
+    assert [cluster.commands(name) for name in "ab"] == [CYCLE * 2] * 2
+
+
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("pool", [{"maintenance": {}}, {"wakeForRollouts": True}])
 def test_first_install_and_rollback_each_wake_the_machine_once(cluster, pool):
