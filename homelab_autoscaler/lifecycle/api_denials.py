@@ -23,7 +23,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple, Self
 
 from homelab_api.conditions import sanitize_message
-from homelab_api.core import Job, Pod
+from homelab_api.core import Job, Pod, devices
 from homelab_api.meta import format_time
 from homelab_autoscaler.runtime.errors import (
     ApiError,
@@ -459,6 +459,8 @@ def denial_reason(error: ApiError) -> str:
 def _should_track(request: RequestInfo, error: ApiError) -> bool:
     if isinstance(error, NotFoundError | ConflictError | DeadlineExceededError) or not is_persistent_error(error):
         return False
+    if request.kind.resource.group == devices.GROUP:
+        return False  # The operator works without the DRA API.
     # For reads, only missing permissions and unserved kinds count. An older API server rejects a field selector that it
     # does not know with 400, which is not a denial.
     return not request.is_read or isinstance(error, ForbiddenError | KindNotServedError)

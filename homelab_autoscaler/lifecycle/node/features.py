@@ -10,10 +10,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
+from homelab_api.meta import format_time
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.node.applied import applied_keys
-from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import (
@@ -127,7 +127,8 @@ def _track(
 
 def _boot_of(snapshot: SlotSnapshot, node: CoreNode) -> str:
     """Identify the current boot. A machine that sleeps keeps its boot ID."""
-    return f"{node.status.node_info.boot_id[:36]}/{snapshot.slot.status.activations_total}"
+    powered_on_at = snapshot.power_on_record and snapshot.power_on_record.since
+    return f"{node.status.node_info.boot_id[:36]}/{format_time(powered_on_at) if powered_on_at else ''}"
 
 
 def _is_reduced(name: str, remembered: str, resources: dict[str, str]) -> bool:
@@ -147,8 +148,7 @@ def _held_labels(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) ->
     """Return the remembered labels that an agent has removed or set to false. A user's change is not among them."""
     is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
     is_down = not is_starting and (snapshot.power is not PowerState.ON or node.spec.unschedulable)
-    is_off = node.status_unknown or is_suspended(node)
-    is_stopping = is_down and not is_off and node.spec.unschedulable and not has_foreign_cordon(node)
+    is_stopping = is_down and not node.status_unknown and node.spec.unschedulable and not has_foreign_cordon(node)
     configured = configured_metadata(snapshot.slot, snapshot.group).labels
 
     def is_held(key: str, value: str) -> bool:

@@ -23,7 +23,6 @@ pytestmark = pytest.mark.requirement("NODEMETA-20")
 SCHEDULABLE = "kubevirt.io/schedulable"
 PCI = "feature.node.kubernetes.io/pci-10de.present"
 GPU_CONTAINERS = [{"name": "c", "image": "app", "resources": {"limits": {GPU: "1"}}}]
-KEPT_OR_DELETED = pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
 
 
 def add_pool(cluster, machines="m", capacity=CAPACITY, **spec):
@@ -159,10 +158,11 @@ def test_device_that_never_comes_is_reported_and_the_next_machine_boots_after_te
 
 
 @pytest.mark.exhaustive
-@KEPT_OR_DELETED
-def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster, node_objects):
+@pytest.mark.parametrize(("node_objects", "sleeps"), [("Delete", False), ("Keep", False), ("Keep", True)])
+def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster, node_objects, sleeps):
     def boot_without_gpu(seconds):
         boot(cluster)
+        report_gpus(cluster, "m", 0)
         cluster.run(seconds)
         cluster.restart()
         cluster.run(5)
@@ -170,6 +170,7 @@ def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster, no
         return RememberedNode.read(cluster.slot()).missing.get(f"resource {GPU}")
 
     add_pool(cluster, nodeObjects=node_objects)
+    cluster.set_behaviour("m", suspends=sleeps)
     learn_gpus(cluster)
     assert boot_without_gpu(1300) == 1
     learn_gpus(cluster)
@@ -193,7 +194,7 @@ def test_one_of_two_gpus_is_not_forgotten_in_one_boot(cluster):
     assert RememberedNode.read(cluster.slot()).allocatable[GPU] == "2"
 
 
-@KEPT_OR_DELETED
+@pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
 @pytest.mark.parametrize(
     ("key", "value", "is_off"),
     [

@@ -4,6 +4,7 @@ import pytest
 from runtime_helpers import FakeClock
 
 from homelab_api.core import CoreNode, Job, Pod
+from homelab_api.core.devices import ResourceSlice
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, ApiDenials, DenialKey
 from homelab_autoscaler.runtime import errors
@@ -126,6 +127,7 @@ def retry_delay(clock, denials):
         (LIST, ForbiddenError("no"), "Forbidden"),
         (LIST, errors.KindNotServedError("no"), "KindNotServed"),
         (LIST, errors.BadRequestError("no"), None),
+        (RequestInfo("list", ResourceSlice, ""), errors.KindNotServedError("no"), None),
     ],
 )
 def test_only_permanent_errors_are_reported_and_each_has_its_reason(api_request, error, reason):

@@ -58,3 +58,13 @@ def test_record_of_huge_node_fits_and_counts_what_it_dropped(kind):
     assert len(bounded.serialize().encode()) <= MAX_RECORD_BYTES
     assert bounded.taints[0].key == "dedicated"
     assert len(bounded.metadata_keys) + bounded.dropped_key_count == len(huge.metadata_keys)
+
+
+def test_hundreds_of_running_labels_fit_and_do_not_displace_the_important_ones():
+    labels = {f"cpu-feature.node.kubevirt.io/{'x' * 50}{number}": "true" for number in range(1000)}
+    labels |= {"kubevirt.io/schedulable": "true", "node-restriction.kubernetes.io/trusted": "true"}
+    missing = {f"label {key}": 0 for key in labels} | {"resource nvidia.com/gpu": 1}
+    kept = RememberedNode(running_labels=labels, missing=missing).sanitized().bounded()
+    assert len(kept.serialize()) <= MAX_RECORD_BYTES
+    assert [key for key in kept.running_labels if "cpu" not in key] == ["kubevirt.io/schedulable"]
+    assert kept.missing["resource nvidia.com/gpu"] == 1
