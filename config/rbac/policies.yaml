@@ -721,10 +721,10 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
-  - expression: '!(''infra.homecluster.dev/rollouts'' in variables.after) || ''infra.homecluster.dev/rollouts''
-      in variables.before && variables.before[''infra.homecluster.dev/rollouts''] == variables.after[''infra.homecluster.dev/rollouts'']'
-    message: only the operator can set or change the annotation infra.homecluster.dev/rollouts. Remove it from your
-      manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+  - expression: '!(''infra.homecluster.dev/rollout-record'' in variables.after) || ''infra.homecluster.dev/rollout-record''
+      in variables.before && variables.before[''infra.homecluster.dev/rollout-record''] == variables.after[''infra.homecluster.dev/rollout-record'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/rollout-record. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
   - expression: '!(''infra.homecluster.dev/shared-devices'' in variables.after) || ''infra.homecluster.dev/shared-devices''
       in variables.before && variables.before[''infra.homecluster.dev/shared-devices''] == variables.after[''infra.homecluster.dev/shared-devices'']'

@@ -1,37 +1,27 @@
 """Decides which machines to wake, and why a pending pod wakes none. See docs/design/wake-on-demand.md.
 
-The wake controller, a dry run and `explain` all use `WakePlanner`. Its messages go into the events of pods, so they
-contain no text or workload names of other users.
+The wake controller, a dry run and `explain` all use `WakePlanner`.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from decimal import Decimal
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, WakeFor
-from homelab_autoscaler.claim.attempts import creation_backoff
-from homelab_autoscaler.claim.availability import (
-    IGNORED_IN_HANDOVER,
-    ObstacleKind,
-    find_obstacles,
-    is_ready_for_handover,
-)
 from homelab_autoscaler.claim.create import ClaimRequest
-from homelab_autoscaler.claim.ranking import slot_rank
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target, source_of
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, is_in_target
 from homelab_autoscaler.demand.backoff import (
     backoff_rejection,
     current_record,
     list_templates,
     templates_of,
 )
+from homelab_autoscaler.demand.candidates import Candidate, Candidates
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.freed_room import FreedRoom, RoomWait
 from homelab_autoscaler.demand.pod_fit.choice import Choice, PendingPod, choose_machines
@@ -40,44 +30,22 @@ from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import expected_room
 from homelab_autoscaler.demand.pod_fit.topology import Topology
-from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
-from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
-from homelab_autoscaler.phase import has_foreign_cordon, observed_power
-from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
-from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.demand.upcoming import find_feature_wait
+from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
-from homelab_autoscaler.slot.power_cut import find_power_cut
-from homelab_autoscaler.slot.reclaim_request import return_grace_end
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.claim.availability import AvailabilityInput
-    from homelab_autoscaler.claim.ranking import SlotRank
     from homelab_autoscaler.demand.cluster import ClusterView
     from homelab_autoscaler.demand.pod_fit.fit import Room
     from homelab_autoscaler.demand.trigger import Trigger
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 
-_ALREADY_ON: Final = Rejection(
-    RejectionCause.ALREADY_ON, "is already on, but the scheduler has not placed the pod there"
-)
 _IGNORED: Final = Rejection(RejectionCause.IGNORED, "is in a pool that ignores the pod")
-_MISCONFIGURED: Final = "has an invalid slot"
-_OBSTACLE_TEXTS: Final = {
-    ObstacleKind.CLAIMED: "is shutting down",
-    ObstacleKind.SHARED_NODE: _MISCONFIGURED,
-    ObstacleKind.SHARED_DEVICE: _MISCONFIGURED,
-    ObstacleKind.NEWER_SCHEMA: _MISCONFIGURED,
-}
-"""Replaces the messages that name other objects."""
-_BLOCKERS: Final = frozenset({ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT})
-_FAILED_BOOT_COST: Final = Decimal(10**9)
-"""Added to the cost of a machine whose last boot has just failed, so that the other machines are tried first."""
 _TOPOLOGY_RECHECK: Final = timedelta(seconds=20)
 """A change of a running pod usually triggers no plan, but it can lift an anti-affinity or change a spread."""
 
@@ -135,21 +103,6 @@ class PodVerdict:
     machines: dict[str, Rejection] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True)
-class _Candidate:
-    """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed.
-
-    `shutdown` is the shutdown that has to end first. The machine is ranked as if it were off already.
-    """
-
-    slot: Node
-    group: Group
-    claim: NodeClaim | None
-    obstacle: Rejection | None
-    rank: SlotRank
-    shutdown: ShutdownWait | None
-
-
 def min_size_request(group: Group) -> ClaimRequest:
     """Return the claim that raises a pool to its `minSize`."""
     return ClaimRequest(
@@ -167,9 +120,6 @@ class WakePlanner:
 
     Args:
         earlier_waits: The `room_waits` of the last plan.
-
-    Attributes:
-        recheck_at: After `plan`, when the passing of time alone may change the result, or None.
     """
 
     def __init__(
@@ -180,16 +130,19 @@ class WakePlanner:
         now: datetime,
         earlier_waits: Mapping[str, RoomWait] | None = None,
     ) -> None:
-        self.recheck_at: datetime | None = None
         self._view = view
         self._earlier_waits = earlier_waits or {}
         self._trigger = trigger
         self._settings = settings
         self._now = now
-        self._schedules = SlotSchedules(ScheduleStateCache())
         self._pools = [group for group in view.all(Group) if group.spec.wake_on_demand is not None]
         self._is_one_namespace = len({group.namespace for group in view.all(Group)}) <= 1
-        self._candidates: dict[str, _Candidate] = {}
+        self._candidates = Candidates(view, settings, now)
+
+    @property
+    def recheck_at(self) -> datetime | None:
+        """After `plan`, when the passing of time alone may change the result, or None."""
+        return self._candidates.recheck_at
 
     @cached_property
     def records(self) -> dict[str, WakeBackoff]:
@@ -204,14 +157,14 @@ class WakePlanner:
         freed = FreedRoom(self._view, self._now)
         waits = freed.assign(self._unschedulable, self._earlier_waits)
         for at in (*freed.deadlines.values(), *(wait.until for wait in waits.values())) if waits else ():
-            self._recheck(at)
+            self._candidates.recheck(at)
         return waits
 
     def plan(self) -> WakePlan:
         """Return what to do for all pending pods and all pools."""
         plan, choice = WakePlan(blockers=self._choice.blockers), self._choice
         for name, pods in choice.wake.items():
-            entry = self._candidate(self._slots_by_name[name])
+            entry = self._candidates.of(self._slots_by_name[name])
             request = ClaimRequest(
                 WAKE_ON_DEMAND,
                 entry.group.spec.max_node_provision_time,
@@ -222,10 +175,10 @@ class WakePlanner:
         for pod in (entry.pod for entry in self._pending if self._is_in_scope(entry.pod)):
             if pod.key in choice.unplaced:
                 plan.unserved.append((pod, choice.unplaced[pod.key]))
-            elif claim := self._candidate(self._slots_by_name[choice.placed[pod.key]]).claim:
+            elif claim := self._candidates.of(self._slots_by_name[choice.placed[pod.key]]).claim:
                 plan.waiting.append((pod, claim))
         if choice.depends_on_other_pods:
-            self._recheck(self._now + _TOPOLOGY_RECHECK)
+            self._candidates.recheck(self._now + _TOPOLOGY_RECHECK)
         for group in self._pools:
             self._adjust_size(group, plan)
         return plan
@@ -242,7 +195,7 @@ class WakePlanner:
         chosen, machines = choice.placed.get(pod.key), choice.rejected
         if chosen is not None:
             slot, action = self._slots_by_name[chosen], "it wakes" if chosen in choice.wake else "it waits for"
-            is_deferred = (shutdown := self._candidate(slot).shutdown) and not shutdown.is_over(self._now)
+            is_deferred = (shutdown := self._candidates.of(slot).shutdown) and not shutdown.is_over(self._now)
             message = describe_deferred(chosen) if is_deferred else f"{action} machine {chosen}"
             wait = None if chosen in choice.wake else find_feature_wait(self._view, slot, self._now)
             return PodVerdict(f"{message}: {wait.message}" if wait else message, slot, machines)
@@ -250,7 +203,7 @@ class WakePlanner:
             return PodVerdict("it is left to Cluster Autoscaler, because it is not tied to one machine", None, machines)
         return PodVerdict(f"no machine can take it: {choice.unplaced.get(pod.key, '')}", None, machines)
 
-    def _add_wake(self, plan: WakePlan, entry: _Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
+    def _add_wake(self, plan: WakePlan, entry: Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
         claims = self._view.claims_of(entry.slot)
         wake, is_off = Wake(entry.slot, request.with_handover(claims), pods), entry.shutdown is None
         if entry.shutdown and entry.shutdown.is_over(self._now):
@@ -264,9 +217,9 @@ class WakePlanner:
         minimum = 0 if group.uses_cluster_autoscaler else group.spec.min_size
         surplus = self._size(group) + sum(key_of(slot) in planned for slot in slots) - minimum
         if surplus < 0:
-            others = (self._candidate(slot) for slot in slots if key_of(slot) not in planned)
+            others = (self._candidates.of(slot) for slot in slots if key_of(slot) not in planned)
             free = [e for e in others if not (e.obstacle or e.shutdown) and not (e.claim and is_in_target(e.claim))]
-            for entry in sorted(free, key=lambda entry: (self._cost(entry), entry.rank))[:-surplus]:
+            for entry in sorted(free, key=lambda entry: (self._candidates.cost(entry), entry.rank))[:-surplus]:
                 plan.wakes.append(
                     Wake(entry.slot, min_size_request(group).with_handover(self._view.claims_of(entry.slot)))
                 )
@@ -292,10 +245,6 @@ class WakePlanner:
 
     def _size(self, group: Group) -> int:
         return sum(any(map(is_in_target, self._view.claims_of(slot))) for slot in self._view.slots_of(group))
-
-    def _recheck(self, at: datetime | None) -> None:
-        if at is not None and at > self._now:
-            self.recheck_at = min(at, self.recheck_at or at)
 
     @cached_property
     def _slots(self) -> list[Node]:
@@ -327,7 +276,7 @@ class WakePlanner:
         records = {self._name(slot): self.records[key_of(slot)] for slot in self._slots}
         for record in records.values():
             for backoff in record.backoffs.values():
-                self._recheck(backoff.until)
+                self._candidates.recheck(backoff.until)
         return {name: record for name, record in records.items() if record.active(self._now)}
 
     def _pending_pod(self, pod: PodSummary) -> PendingPod:
@@ -364,18 +313,12 @@ class WakePlanner:
 
     @cached_property
     def _machines(self) -> list[MachineOption]:
-        return [self._machine(entry) for entry in sorted(map(self._candidate, self._slots), key=self._preference)]
+        return [
+            self._machine(entry)
+            for entry in sorted(map(self._candidates.of, self._slots), key=self._candidates.preference)
+        ]
 
-    def _preference(self, entry: _Candidate) -> tuple[bool, bool, SlotRank]:
-        """Return the sort key that decides between equally good machines.
-
-        A machine whose startup has begun is filled before one whose claim can still be cancelled. A machine that was
-        just in use is woken again. If the machines alternated, none would boot often enough to be kept on.
-        """
-        was_just_used = self._now - entry.rank.last_used < timedelta(seconds=self._settings.flapping_pause)
-        return not (entry.claim and entry.claim.committed), not was_just_used, entry.rank
-
-    def _machine(self, entry: _Candidate) -> MachineOption:
+    def _machine(self, entry: Candidate) -> MachineOption:
         view, slot, settings = self._view, entry.slot, entry.group.spec.wake_on_demand
         node, name = view.node_of(slot), slot.spec.kubernetes_node_name
         pods = [*view.pods_on(name), *(pod for pod in self._expected_pods if pod.occupied_node == name)]
@@ -387,120 +330,10 @@ class WakePlanner:
             pinned_only=settings is not None and settings.pods is WakeFor.PINNED,
         )
         if entry.claim is None:
-            return replace(machine, cost=self._cost(entry), obstacle=entry.obstacle)
-        return replace(machine, is_requested=True, obstacle=self._why_no_room(entry.claim, entry.group, node))
-
-    def _why_no_room(self, claim: NodeClaim, group: Group, node: CoreNode | None) -> Rejection | None:
-        """Return why pending pods should not wait for a machine that is already requested, or None."""
-        if not claim.committed and observed_power(node) is not PowerState.ON:
-            if cut := find_power_cut(group):
-                return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {cut.message}")
-            if reason := self._why_frozen(group):
-                return reason
-        if claim.phase is not ClaimPhase.READY:
-            if source_of(claim).never_powers_on:
-                return _unavailable("is waiting to be powered on manually")
-            is_cordoned = node is not None and has_foreign_cordon(node) and observed_power(node) is PowerState.ON
-            return _unavailable("is cordoned") if is_cordoned else None
-        if observed_power(node) is not PowerState.ON:
-            return _unavailable("is not responding")
-        until = settled_at(self._view, claim, self._settings, self._now)
-        self._recheck(until)
-        return None if until is not None and self._now < until else _ALREADY_ON
-
-    def _cost(self, entry: _Candidate) -> Decimal:
-        if not entry.rank.must_boot:
-            return Decimal(0)
-        last, period = entry.slot.status.last_claim, timedelta(seconds=self._settings.wake_backoff)
-        has_failed = last is not None and last.last_failure_at is not None and self._now < last.last_failure_at + period
-        return entry.rank.hourly_rate + (_FAILED_BOOT_COST if has_failed or entry.rank.must_wait else 0)
-
-    def _candidate(self, slot: Node) -> _Candidate:
-        if key_of(slot) not in self._candidates:
-            inputs = self._view.availability(slot)
-            assert inputs.group is not None  # The slot was found through its Group.
-            is_running = is_ready_for_handover(inputs) or self._is_returned(inputs)
-            ignored = IGNORED_IN_HANDOVER if is_running else frozenset()
-            rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
-            if shutdown := self._find_shutdown(inputs, ignored):
-                is_running, ignored = False, ENDED_BY_SHUTDOWN
-                rank = rank._replace(must_wait=False, must_boot=True, last_used=self._now)
-            self._candidates[key_of(slot)] = _Candidate(
-                slot,
-                inputs.group,
-                claim=next((claim for claim in inputs.claims if claim.wants_machine), None),
-                obstacle=self._find_obstacle(inputs, inputs.group, ignored, is_running=is_running),
-                rank=rank,
-                shutdown=shutdown,
-            )
-        return self._candidates[key_of(slot)]
-
-    def _find_shutdown(self, inputs: AvailabilityInput, ignored: Collection[ObstacleKind]) -> ShutdownWait | None:
-        """Return the shutdown that keeps the slot from being claimed, if pods may wait for it."""
-        shutdown = find_shutdown_wait(inputs, self._now, self._settings)
-        kinds = (obstacle.kind for obstacle in find_obstacles(inputs, self._now, self._settings))
-        if shutdown is None or not any(kind in ENDED_BY_SHUTDOWN and kind not in ignored for kind in kinds):
-            return None
-        self._recheck(shutdown.until)
-        self._recheck(shutdown.off_at)
-        return shutdown
-
-    def _is_returned(self, inputs: AvailabilityInput) -> bool:
-        """Return whether the owner has returned the machine, which stays on for a while in case it is needed."""
-        until, is_on = return_grace_end(inputs.slot), observed_power(inputs.node) is PowerState.ON
-        return is_on and until is not None and self._now < until and not any(claim.active for claim in inputs.claims)
-
-    def _find_obstacle(
-        self, inputs: AvailabilityInput, group: Group, ignored: Collection[ObstacleKind], *, is_running: bool
-    ) -> Rejection | None:
-        """Return why the slot cannot be claimed now, or None."""
-        slot, now = inputs.slot, self._now
-        if group.spec.wake_on_demand is None:
-            return Rejection(RejectionCause.NO_WAKE_ON_DEMAND, "is in a pool without spec.wakeOnDemand")
-        if group.deleting:
-            return _unavailable("is in a pool that is being deleted")
-        if blocker := self._find_blocker(inputs, group):
-            return blocker
-        for obstacle in find_obstacles(inputs, now, self._settings):
-            if obstacle.kind not in ignored:
-                self._recheck(obstacle.until)
-                return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
-        return self._find_wait(slot, is_running=is_running)
-
-    def _find_blocker(self, inputs: AvailabilityInput, group: Group) -> Rejection | None:
-        """Return what outranks every wake of the machine, whatever state it is in, or None."""
-        obstacle = next(find_obstacles(inputs, self._now, self._settings), None)
-        if obstacle is not None and obstacle.kind in _BLOCKERS:
-            self._recheck(obstacle.until)
-            return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {obstacle.message}")
-        closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), self._now)
-        if closed is not None and closed.kill_switch:
-            return Rejection(RejectionCause.BLOCKED, "is blocked by its kill switch")
-        return self._why_frozen(group)
-
-    def _why_frozen(self, group: Group) -> Rejection | None:
-        freeze = find_active_freeze(group, self._now)
-        self._recheck(freeze.until if freeze else None)
-        return Rejection(RejectionCause.FROZEN, "is in a frozen pool") if freeze else None
-
-    def _find_wait(self, slot: Node, *, is_running: bool) -> Rejection | None:
-        """Return why a free slot has to wait for its schedule or after a failure, or None."""
-        now = self._now
-        if closed := self._schedules.find_closed(self._view.schedules_of(slot), now):
-            self._recheck(closed.until)
-            return _unavailable(closed.rejection)
-        last = slot.status.last_claim
-        if last is not None and last.phase is ClaimPhase.FAILED and last.finished_at is not None and not is_running:
-            retry_at = last.finished_at + creation_backoff(last.attempt)
-            if last.finished_at <= now < retry_at:
-                self._recheck(retry_at)
-                retry_time = format_time(retry_at.replace(microsecond=0))
-                return _unavailable(f"has just failed, and is not tried again before {retry_time}")
-        return None
-
-
-def _unavailable(message: str) -> Rejection:
-    return Rejection(RejectionCause.UNAVAILABLE, message)
+            return replace(machine, cost=self._candidates.cost(entry), obstacle=entry.obstacle)
+        return replace(
+            machine, is_requested=True, obstacle=self._candidates.why_no_room(entry.claim, entry.group, node)
+        )
 
 
 def _can_cancel(claim: NodeClaim) -> bool:

@@ -33,8 +33,9 @@ def check_rollouts(state: DoctorState) -> Iterator[Finding]:
     if state.workloads is None:
         yield _CHECK.skipped("You do not have permission to list the pods and DaemonSets of all namespaces.")
         return
-    pools = {Group: state.groups, Node: state.slots, NodeClaim: state.claims, NodeReclaim: state.reclaims}
-    view = state.workloads.replacing({**pools, CoreNode: state.nodes, ScheduledMachine: state.schedules or ()})
+    view = state.workloads.replacing(
+        {Group: state.groups, Node: state.slots, NodeClaim: state.claims, CoreNode: state.nodes}
+    ).replacing({NodeReclaim: state.reclaims, ScheduledMachine: state.schedules or ()})
     plan = RolloutPlanner(view, reported_trigger(state.groups), Settings(), state.at).plan()
     problems = [
         _CHECK.warning(sentence(sanitize_message(wait.message)), state.name_of(wait.slot), fix=sentence(wait.fix))

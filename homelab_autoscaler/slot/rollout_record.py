@@ -34,7 +34,7 @@ class RolloutWake:
 class RolloutRecord(Record):
     """The rollouts on a kept Node. Each key is a digest of a DaemonSet's version, or of the controller of a pod."""
 
-    annotation = f"{names.GROUP}/rollouts"
+    annotation = f"{names.GROUP}/rollout-record"
     operator_only = True
     strict = True
     max_length = 32 * 1024

@@ -38,7 +38,7 @@ _NOT_READY_EVENT_SECONDS: Final = 3600.0
 
 
 class RolloutReconciler:
-    """Keeps the `rollouts` annotation of each slot with a kept Node up to date, and reports the rollouts that wait.
+    """Keeps the `RolloutRecord` of each slot with a kept Node up to date, and reports the rollouts that wait.
 
     Args:
         predicted: In a dry run, this gets the records by slot UID instead.

@@ -13,14 +13,12 @@ from homelab_api.meta import abbreviate, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState
 from homelab_autoscaler.claim.availability import find_obstacles, is_ready_for_handover
 from homelab_autoscaler.claim.sources import ROLLOUT, source_of
+from homelab_autoscaler.demand.candidates import Candidates
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.rollout.detect import find_daemon_set_rollouts, find_pod_rollouts
 from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
-from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
-from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.ignored_pods import is_ignored
 from homelab_autoscaler.slot.rollout_record import ActiveRollout, RolloutRecord, RolloutWake
 
@@ -54,7 +52,7 @@ class Wait(NamedTuple):
     Attributes:
         rollout: The rollout.
         slot: The machine's slot.
-        blocker: Why the machine is not woken, worded to follow "because". "" if it is.
+        blocker: Why the machine is not woken, as the rest of a sentence about it. "" if it is woken.
     """
 
     rollout: Rollout
@@ -64,10 +62,7 @@ class Wait(NamedTuple):
     @property
     def message(self) -> str:
         """The text for events, `doctor` and `explain`."""
-        waits = f"{self.rollout.subject} waits for machine {self.slot.name}"
-        return (
-            f"{waits}, which is not woken because {self.blocker}" if self.blocker else f"{waits}, which is being woken"
-        )
+        return f"{self.rollout.subject} waits for machine {self.slot.name}, which {self.blocker or 'is being woken'}"
 
     @property
     def fix(self) -> str:
@@ -120,7 +115,7 @@ class RolloutPlanner:
     def __init__(self, view: ClusterView, trigger: Trigger, settings: Settings, now: datetime) -> None:
         self._view, self._trigger, self._settings = view, trigger, settings
         self._now = now.replace(microsecond=0)
-        self._schedules = SlotSchedules(ScheduleStateCache())
+        self._candidates = Candidates(view, settings, now)
         self._plan = RolloutPlan()
         self._wakes: dict[str, dict[str, datetime]] = defaultdict(dict)
         """By namespace, when each rollout first woke a machine."""
@@ -151,10 +146,9 @@ class RolloutPlanner:
         off_since = ready.last_transition_time if ready and ready.status != "True" else None
 
         def is_new(rollout: Rollout) -> bool:
-            created_at, is_replaced = rollout.owner.metadata.creation_timestamp, any(p.deleting for p in rollout.pods)
-            is_changed = (
-                is_replaced and isinstance(rollout.owner, DaemonSetSummary) and rollout.owner.state.has_old_pods
-            )
+            owner, created_at = rollout.owner, rollout.owner.metadata.creation_timestamp
+            is_stuck = isinstance(owner, DaemonSetSummary) and owner.state.has_old_pods
+            is_changed = is_stuck and any(pod.deleting for pod in rollout.pods)
             return off_since is not None and (is_changed or (created_at is not None and created_at > off_since))
 
         return RolloutRecord(finished=[rollout.key for rollout in self._versions(node) if not is_new(rollout)])
@@ -186,7 +180,7 @@ class RolloutPlanner:
             elif daemon_set and rollout.key in old.finished:
                 new.finished.append(rollout.key)
                 if rollout.needs_node and daemon_set.state.has_old_pods and not machine.is_requested:
-                    self._report(machine, rollout, "it is woken only once for each change")
+                    self._report(machine, rollout, "is woken only once for each change")
             elif daemon_set and machine.is_on and (rollout.is_available or not rollout.needs_node):
                 new.finished.append(rollout.key)
             elif rollout.needs_node and (daemon_set or not (machine.is_on or machine.is_requested)):
@@ -237,31 +231,27 @@ class RolloutPlanner:
 
     def _why_not_allowed(self, machine: _Machine, rollout: Rollout) -> str:
         if not machine.group.wakes_for_rollouts:
-            return f"pool {machine.group.name} does not have spec.wakeForRollouts: true"
+            return "is in a pool without spec.wakeForRollouts: true"
         namespace = rollout.owner.namespace
-        return "" if namespace == "kube-system" else self._trigger.why_namespace_ignored(namespace)
+        reason = "" if namespace == "kube-system" else self._trigger.why_namespace_ignored(namespace)
+        return reason and f"is not woken, because {reason}"
 
     def _why_limited(self, machine: _Machine, rollout: Rollout) -> str:
         if earlier := machine.record.wakes.get(rollout.key):
-            return f"the same controller has woken it before. The next wake is at {format_time(earlier.at + _DAY)}"
+            return f"is not woken again for the same controller before {format_time(earlier.at + _DAY)}"
         wakes = self._wakes[rollout.owner.namespace]
         times = sorted(set(wakes.values()) - {self._now})  # Simultaneous rollouts share one boot.
         if rollout.key in wakes or len(times) < _MAX_DAILY_WAKES:
             return ""
         until = format_time(times[-_MAX_DAILY_WAKES] + _DAY)
-        return f"its namespace has caused {_MAX_DAILY_WAKES} wakes within a day. The next wake is at {until}"
+        return f"is not woken before {until}, because the namespace has caused {_MAX_DAILY_WAKES} wakes within a day"
 
     def _why_unavailable(self, machine: _Machine) -> str:
         """Return what outranks a wake, or "". A shutdown only delays it."""
-        inputs, now = machine.inputs, self._now
-        obstacles = (
-            entry for entry in find_obstacles(inputs, now, self._settings) if entry.kind not in ENDED_BY_SHUTDOWN
-        )
-        closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), now)
         if machine.is_on and machine.is_requested:
             return ""
-        blocker = next(obstacles, None) or closed
-        return blocker.message if blocker else "its pool is frozen" if find_active_freeze(machine.group, now) else ""
+        obstacle = self._candidates.find_obstacle(machine.inputs, machine.group, ENDED_BY_SHUTDOWN, is_running=False)
+        return obstacle.message if obstacle else ""
 
     def _count_wakes(self, record: RolloutRecord) -> None:
         for key, wake in record.wakes.items():

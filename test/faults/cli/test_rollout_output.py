@@ -27,7 +27,7 @@ def test_blocked_rollout_is_explained_until_it_wakes_the_machine(cluster, cli):
     agent = DaemonSet(cluster)
     cluster.run(3)
     (_, wait), (_, counting) = doctor(cluster)
-    assert "DaemonSet lab/agent waits for machine m, which is not woken because pool pool" in wait
+    assert "DaemonSet lab/agent waits for machine m, which is in a pool without" in wait
     assert "in every upgrade: lab/agent. Before such an upgrade, run `homelab-autoscaler claim --pool pool" in counting
     pod = f"pod/{agent.pods()['node-m']['metadata']['name']}"
     assert "spec.wakeForRollouts: true" in cli("explain", pod)

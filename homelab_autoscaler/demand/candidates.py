@@ -1,0 +1,218 @@
+"""Determines for each machine whether it can be woken now, and how it compares with the others.
+
+The messages go into the events of pods, so they contain no text or workload names of other users.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import timedelta
+from decimal import Decimal
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState
+from homelab_autoscaler.claim.attempts import creation_backoff
+from homelab_autoscaler.claim.availability import (
+    IGNORED_IN_HANDOVER,
+    ObstacleKind,
+    find_obstacles,
+    is_ready_for_handover,
+)
+from homelab_autoscaler.claim.ranking import slot_rank
+from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
+from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
+from homelab_autoscaler.demand.upcoming import settled_at
+from homelab_autoscaler.phase import has_foreign_cordon, observed_power
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.reclaim_request import return_grace_end
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.claim.availability import AvailabilityInput
+    from homelab_autoscaler.claim.ranking import SlotRank
+    from homelab_autoscaler.demand.cluster import ClusterView
+    from homelab_autoscaler.settings import Settings
+
+_ALREADY_ON: Final = Rejection(
+    RejectionCause.ALREADY_ON, "is already on, but the scheduler has not placed the pod there"
+)
+_NOT_ON_DEMAND: Final = Rejection(RejectionCause.NO_WAKE_ON_DEMAND, "is in a pool without spec.wakeOnDemand")
+_MISCONFIGURED: Final = "has an invalid slot"
+_OBSTACLE_TEXTS: Final = {
+    ObstacleKind.CLAIMED: "is shutting down",
+    ObstacleKind.SHARED_NODE: _MISCONFIGURED,
+    ObstacleKind.SHARED_DEVICE: _MISCONFIGURED,
+    ObstacleKind.NEWER_SCHEMA: _MISCONFIGURED,
+}
+"""Replaces the messages that name other objects."""
+_BLOCKERS: Final = frozenset({ObstacleKind.RECLAIMED, ObstacleKind.KEPT_OFF, ObstacleKind.POWER_CUT})
+_FAILED_BOOT_COST: Final = Decimal(10**9)
+"""Added to the cost of a machine whose last boot has just failed, so that the other machines are tried first."""
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """A slot and its state. `claim` requests its machine, and `obstacle` is why it cannot be claimed.
+
+    `shutdown` is the shutdown that has to end first. The machine is ranked as if it were off already.
+    """
+
+    slot: Node
+    group: Group
+    claim: NodeClaim | None
+    obstacle: Rejection | None
+    rank: SlotRank
+    shutdown: ShutdownWait | None
+
+
+class Candidates:
+    """Judges the slots in one view of the cluster at one time.
+
+    Attributes:
+        recheck_at: When the passing of time alone may change one of the answers so far, or None.
+    """
+
+    def __init__(self, view: ClusterView, settings: Settings, now: datetime) -> None:
+        self.recheck_at: datetime | None = None
+        self._view, self._settings, self._now = view, settings, now
+        self._schedules = SlotSchedules(ScheduleStateCache())
+        self._candidates: dict[str, Candidate] = {}
+
+    def of(self, slot: Node) -> Candidate:
+        """Return the state of a slot for pending pods."""
+        if key_of(slot) not in self._candidates:
+            inputs = self._view.availability(slot)
+            assert inputs.group is not None  # The slot was found through its Group.
+            is_running = is_ready_for_handover(inputs) or self._is_returned(inputs)
+            ignored = IGNORED_IN_HANDOVER if is_running else frozenset()
+            rank = slot_rank(slot, inputs.node, self._now, self._settings, is_running=is_running)
+            if shutdown := self._find_shutdown(inputs, ignored):
+                is_running, ignored = False, ENDED_BY_SHUTDOWN
+                rank = rank._replace(must_wait=False, must_boot=True, last_used=self._now)
+            obstacle: Rejection | None = _NOT_ON_DEMAND
+            if inputs.group.spec.wake_on_demand is not None:
+                obstacle = self.find_obstacle(inputs, inputs.group, ignored, is_running=is_running)
+            self._candidates[key_of(slot)] = Candidate(
+                slot,
+                inputs.group,
+                claim=next((claim for claim in inputs.claims if claim.wants_machine), None),
+                obstacle=obstacle,
+                rank=rank,
+                shutdown=shutdown,
+            )
+        return self._candidates[key_of(slot)]
+
+    def preference(self, entry: Candidate) -> tuple[bool, bool, SlotRank]:
+        """Return the sort key that decides between equally good machines.
+
+        A machine whose startup has begun is filled before one whose claim can still be cancelled. A machine that was
+        just in use is woken again. If the machines alternated, none would boot often enough to be kept on.
+        """
+        was_just_used = self._now - entry.rank.last_used < timedelta(seconds=self._settings.flapping_pause)
+        return not (entry.claim and entry.claim.committed), not was_just_used, entry.rank
+
+    def why_no_room(self, claim: NodeClaim, group: Group, node: CoreNode | None) -> Rejection | None:
+        """Return why pending pods should not wait for a machine that is already requested, or None."""
+        if not claim.committed and observed_power(node) is not PowerState.ON:
+            if cut := find_power_cut(group):
+                return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {cut.message}")
+            if reason := self._why_frozen(group):
+                return reason
+        if claim.phase is not ClaimPhase.READY:
+            if source_of(claim).never_powers_on:
+                return _unavailable("is waiting to be powered on manually")
+            is_cordoned = node is not None and has_foreign_cordon(node) and observed_power(node) is PowerState.ON
+            return _unavailable("is cordoned") if is_cordoned else None
+        if observed_power(node) is not PowerState.ON:
+            return _unavailable("is not responding")
+        until = settled_at(self._view, claim, self._settings, self._now)
+        self.recheck(until)
+        return None if until is not None and self._now < until else _ALREADY_ON
+
+    def cost(self, entry: Candidate) -> Decimal:
+        """Return the hourly cost of using the machine, for comparison with the others."""
+        if not entry.rank.must_boot:
+            return Decimal(0)
+        last, period = entry.slot.status.last_claim, timedelta(seconds=self._settings.wake_backoff)
+        has_failed = last is not None and last.last_failure_at is not None and self._now < last.last_failure_at + period
+        return entry.rank.hourly_rate + (_FAILED_BOOT_COST if has_failed or entry.rank.must_wait else 0)
+
+    def recheck(self, at: datetime | None) -> None:
+        """Move `recheck_at` forward to this time, if it is in the future."""
+        if at is not None and at > self._now:
+            self.recheck_at = min(at, self.recheck_at or at)
+
+    def _find_shutdown(self, inputs: AvailabilityInput, ignored: Collection[ObstacleKind]) -> ShutdownWait | None:
+        """Return the shutdown that keeps the slot from being claimed, if pods may wait for it."""
+        shutdown = find_shutdown_wait(inputs, self._now, self._settings)
+        kinds = (obstacle.kind for obstacle in find_obstacles(inputs, self._now, self._settings))
+        if shutdown is None or not any(kind in ENDED_BY_SHUTDOWN and kind not in ignored for kind in kinds):
+            return None
+        self.recheck(shutdown.until)
+        self.recheck(shutdown.off_at)
+        return shutdown
+
+    def _is_returned(self, inputs: AvailabilityInput) -> bool:
+        """Return whether the owner has returned the machine, which stays on for a while in case it is needed."""
+        until, is_on = return_grace_end(inputs.slot), observed_power(inputs.node) is PowerState.ON
+        return is_on and until is not None and self._now < until and not any(claim.active for claim in inputs.claims)
+
+    def find_obstacle(
+        self, inputs: AvailabilityInput, group: Group, ignored: Collection[ObstacleKind], *, is_running: bool
+    ) -> Rejection | None:
+        """Return why the slot cannot be claimed now, or None."""
+        slot, now = inputs.slot, self._now
+        if group.deleting:
+            return _unavailable("is in a pool that is being deleted")
+        if blocker := self._find_blocker(inputs, group):
+            return blocker
+        for obstacle in find_obstacles(inputs, now, self._settings):
+            if obstacle.kind not in ignored:
+                self.recheck(obstacle.until)
+                return _unavailable(_OBSTACLE_TEXTS.get(obstacle.kind, f"is unavailable, because {obstacle.message}"))
+        return self._find_wait(slot, is_running=is_running)
+
+    def _find_blocker(self, inputs: AvailabilityInput, group: Group) -> Rejection | None:
+        """Return what outranks every wake of the machine, whatever state it is in, or None."""
+        obstacle = next(find_obstacles(inputs, self._now, self._settings), None)
+        if obstacle is not None and obstacle.kind in _BLOCKERS:
+            self.recheck(obstacle.until)
+            return Rejection(RejectionCause.BLOCKED, f"is unavailable, because {obstacle.message}")
+        closed = self._schedules.find_closed(self._view.schedules_of(inputs.slot), self._now)
+        if closed is not None and closed.kill_switch:
+            return Rejection(RejectionCause.BLOCKED, "is blocked by its kill switch")
+        return self._why_frozen(group)
+
+    def _why_frozen(self, group: Group) -> Rejection | None:
+        freeze = find_active_freeze(group, self._now)
+        self.recheck(freeze.until if freeze else None)
+        return Rejection(RejectionCause.FROZEN, "is in a frozen pool") if freeze else None
+
+    def _find_wait(self, slot: Node, *, is_running: bool) -> Rejection | None:
+        """Return why a free slot has to wait for its schedule or after a failure, or None."""
+        now = self._now
+        if closed := self._schedules.find_closed(self._view.schedules_of(slot), now):
+            self.recheck(closed.until)
+            return _unavailable(closed.rejection)
+        last = slot.status.last_claim
+        if last is not None and last.phase is ClaimPhase.FAILED and last.finished_at is not None and not is_running:
+            retry_at = last.finished_at + creation_backoff(last.attempt)
+            if last.finished_at <= now < retry_at:
+                self.recheck(retry_at)
+                retry_time = format_time(retry_at.replace(microsecond=0))
+                return _unavailable(f"has just failed, and is not tried again before {retry_time}")
+        return None
+
+
+def _unavailable(message: str) -> Rejection:
+    return Rejection(RejectionCause.UNAVAILABLE, message)
