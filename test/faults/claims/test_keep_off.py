@@ -128,6 +128,15 @@ def test_drain_respects_pdb_and_dry_run_predicts_it(cluster):
     assert (cluster.commands(), cluster.get(Pod, "database").deleting) == (["on"], False)
 
 
+def test_released_machine_is_not_handed_over_to_a_pod(cluster):
+    add_machine(cluster, wakeOnDemand={})
+    claim = cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
+    cluster.create_pod("bare")
+    cluster.delete_claim(claim, "Idle")
+    keep_off(cluster)
+    cluster.until("off", lambda: cluster.power() == "off", within=90)
+
+
 def test_freeze_postpones_the_release(cluster):
     add_machine(cluster)
     claim = cluster.claim_and_wait_until_ready()
@@ -145,9 +154,11 @@ def test_shed_claim_is_not_restored_after_keep_off(cluster):
     cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.ups.report(LOW_BATTERY)
     wait_until_off(cluster)
-    keep_off(cluster, minutes=1)
+    keep_off(cluster)
     cluster.ups.report(MAINS)
-    cluster.run(90)
+    cluster.run(30)
+    undo(cluster)
+    cluster.run(30)
     assert cluster.commands() == ["on", "off"]
 
 
@@ -175,7 +186,8 @@ def test_claim_ends_keep_off_even_if_the_cache_lags(cluster):
     keep_off(cluster)
     cluster.run(1)
     with pause_watch_events(cluster.operator, Node):
-        outcome = claims.claim(alice(cluster), cluster.slot(), None)
+        expires_at = cluster.time.now().replace(microsecond=0) + timedelta(hours=1)
+        outcome = claims.claim(alice(cluster), cluster.slot(), expires_at)
         cluster.run(2)
     assert outcome.messages[0] == "m is no longer kept off"
     cluster.until("ready", lambda: cluster.phase(outcome.written) == "ready", within=60)
