@@ -141,8 +141,8 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
             f"{_CONTAINER} args {index}": InAction(f"if {value}", f"--switch={switch}")
             for index, (switch, value) in enumerate(_SWITCH_VALUES.items(), start=3)
         },
-        f"{_CONTAINER} args 6": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
-        f"{_CONTAINER} args 7": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
+        f"{_CONTAINER} args 7": "--freeze-duration={{ .Values.homeAssistant.freezeDuration }}",
+        f"{_CONTAINER} args 8": "--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}",
         f"{_CONTAINER} args ++": InAction("with .Values.homeAssistant.clusterName", "--cluster-name={{ . }}"),
         **_workload_substitutions("homeAssistant."),
         f"{_POD} priorityClassName": InAction("with .Values.homeAssistant.priorityClassName", Inline(". | quote")),

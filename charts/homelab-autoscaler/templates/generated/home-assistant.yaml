@@ -384,9 +384,11 @@ spec:
             {{- if .Values.homeAssistant.switches.reclaim }}
             - --switch=reclaim
             {{- end }}
+            {{- if .Values.homeAssistant.switches.freeze }}
+            - --switch=freeze
+            {{- end }}
             - '--freeze-duration={{ .Values.homeAssistant.freezeDuration }}'
             - '--discovery-prefix={{ .Values.homeAssistant.discoveryPrefix }}'
-            - --discovery-prefix=homeassistant
             - --credentials=/etc/mqtt
             - '--health-address=:8081'
             {{- with .Values.homeAssistant.clusterName }}
