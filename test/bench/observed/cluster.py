@@ -27,7 +27,9 @@ from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
 from kube_sandbox.cluster.simulators import AttachedSimulators, SimulatorOptions
+from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubeconfig import read_kubeconfig
+from kube_sandbox.kubelet.node_agent import KubeletTimings
 from kube_sandbox.net import free_port
 from kube_sandbox.testing.backends import ASSETS_ENV
 from kube_sandbox.testing.envtest import real_api_server
@@ -104,12 +106,20 @@ class ObservedCluster:
         ours = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0"]
         self.children.start_command(name, [program, *ours, *flags])
 
-    def kubelets(self, room: MachineRoom, *always_on: NodeSpec) -> AttachedSimulators:
+    def kubelets(
+        self, room: MachineRoom, *always_on: NodeSpec, timings: KubeletTimings | None = None
+    ) -> AttachedSimulators:
         """Return an async context that runs the machines, the nodes that stay on, and a node for the power Jobs.
 
         The real scheduler and controller manager must run too. Blocking calls inside the context stop the kubelets.
         """
-        options = SimulatorOptions(controllers=False, scheduler=False, nodes=always_on, companions=(room,))
+        options = SimulatorOptions(
+            Timings(kubelet=timings or KubeletTimings()),
+            controllers=False,
+            scheduler=False,
+            nodes=always_on,
+            companions=(room,),
+        )
         return AttachedSimulators(read_kubeconfig(self.kubeconfig), options)
 
     def start_manager(self, *flags: str) -> None:
