@@ -75,6 +75,7 @@ nav:
       - Request machines:
           - guides/cluster-autoscaler.md
           - guides/wake-on-demand.md
+          - guides/ollama.md
           - guides/choose-autoscaling.md
           - guides/schedules.md
           - guides/schedule-providers.md
