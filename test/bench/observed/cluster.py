@@ -130,6 +130,7 @@ class ObservedCluster:
         self.children.start("manager", ["manager", *ours, *ports, *flags])
 
         def leads() -> bool:
+            self.children.check()
             lease = self._lease()
             return lease is not None and bool(lease.spec.holder_identity)
 
