@@ -298,7 +298,7 @@ class SystemUnderTest:
     def _reset_memory(self):
         self._heartbeats._history = _LazyLeaseHistory(self.context)
         self._heartbeats._recent_samples = {}
-        self._pool_reconcilers["idle"]._next_plan_at = -math.inf
+        self._pool_reconcilers["idle"]._throttle._next_at = -math.inf
         for in_memory_state in self._in_memory_states:
             in_memory_state.clear()
 

@@ -79,7 +79,7 @@ DEFAULTS = {
     "nodeDrainTimeout": "5m",
     "killSwitch": False,
 }
-RULE_COUNTS = {"": 3, "schedule": 2} | dict.fromkeys(
+RULE_COUNTS = {"": 4, "schedule": 2} | dict.fromkeys(
     ("schedule.apiVersion", "schedule.kind", "schedule.name", "kubeconfigSecretRef.name"), 1
 )
 NON_VALIDATING_KEYWORDS = {"description", "properties", "items", "additionalProperties", "default", "format"}
