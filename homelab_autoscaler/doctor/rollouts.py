@@ -11,7 +11,7 @@ from homelab_api.meta import join_first
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.demand.cluster import ClusterView, key_of
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary
-from homelab_autoscaler.demand.rollout.detect import counts_node_while_off
+from homelab_autoscaler.demand.rollout.detect import targets_node_while_off
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
 from homelab_autoscaler.doctor.finding import DoctorCheck
 from homelab_autoscaler.settings import Settings
@@ -51,7 +51,7 @@ def check_rollouts(state: DoctorState) -> Iterator[Finding]:
 def _check_daemon_sets(state: DoctorState, view: ClusterView, group: Group) -> Iterator[Finding]:
     nodes = [node for slot in view.slots_of(group) if slot.keeps_node(group) and (node := view.node_of(slot))]
     daemon_sets = view.all(DaemonSetSummary)
-    counting = sorted(key_of(entry) for entry in daemon_sets if any(counts_node_while_off(entry, n) for n in nodes))
+    counting = sorted(key_of(entry) for entry in daemon_sets if any(targets_node_while_off(entry, n) for n in nodes))
     if counting:
         upgrades = "an upgrade that leaves them unchanged" if group.wakes_for_rollouts else "every upgrade"
         message = (

@@ -76,7 +76,7 @@ def find_pod_rollouts(pods: Iterable[PodSummary]) -> Iterator[Rollout]:
         yield Rollout(_digest(controller), (waiting or own)[0], waiting, bool(waiting), is_available)
 
 
-def counts_node_while_off(daemon_set: DaemonSetSummary, node: CoreNode) -> bool:
+def targets_node_while_off(daemon_set: DaemonSetSummary, node: CoreNode) -> bool:
     """Return whether the DaemonSet wants a pod on the Node while the machine is off, so that it is never ready."""
     room = _room_of(node)
     return _targets(daemon_set, replace(room, taints=(*room.taints, *_OFF_TAINTS)))

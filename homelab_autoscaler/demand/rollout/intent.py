@@ -49,7 +49,10 @@ def rollout_intent(predicted: Mapping[str, RolloutRecord], inputs: IntentInput) 
 
 
 def ends_at(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim], node: CoreNode | None) -> datetime | None:
-    """Return when the rollout stops or stopped requesting the machine even if it is unfinished. None before a boot."""
+    """Return the rollout's deadline, or None while the machine is not ready.
+
+    After a failed boot, a release by a user or an earlier timeout, the deadline is in the past.
+    """
     last, limit = slot.status.last_claim, entry.since + ROLLOUT_TIMEOUT
     if last and last.finished_at and last.finished_at > entry.since:
         has_timed_out = last.reason is Reason.EXPIRED and last.reached_ready and last.finished_at >= limit
@@ -61,5 +64,6 @@ def ends_at(entry: ActiveRollout, slot: Node, claims: Sequence[NodeClaim], node:
     ready_at = next((claim.status.ready_at for claim in active if claim.phase is ClaimPhase.READY), None)
     if ready_at is None:
         return None
-    ready = node.condition("Ready") if node else None  # A handover must not restart the timer.
-    return max(limit, min(ready_at, (ready and ready.last_transition_time) or ready_at) + ROLLOUT_TIMEOUT)
+    ready = node.condition("Ready") if node else None
+    on_since = min(ready_at, (ready and ready.last_transition_time) or ready_at)  # A handover does not restart this.
+    return max(limit, on_since + ROLLOUT_TIMEOUT)

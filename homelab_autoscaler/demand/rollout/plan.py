@@ -39,7 +39,7 @@ _MIN_AVAILABLE_TIME: Final = timedelta(seconds=30)
 _DAY: Final = timedelta(days=1)
 _MAX_DAILY_WAKES: Final = 6
 _BLOCKED_RECHECK: Final = timedelta(seconds=30)
-# These limits keep a record readable.
+# These limits bound the annotation's size.
 _MAX_DAEMON_SETS: Final = 512
 _MAX_ACTIVE: Final = 16
 _MAX_WAKES: Final = 96
@@ -67,9 +67,7 @@ class Wait(NamedTuple):
     @property
     def fix(self) -> str:
         """How to go on despite the blocker. All machines have to be on together."""
-        return (
-            f"Resolve that, or power the machines on with `homelab-autoscaler claim --pool {self.slot.group} --for 30m`"
-        )
+        return f"Resolve that, or run `homelab-autoscaler claim --pool {self.slot.group} --for 30m --wait`"
 
 
 @dataclass(slots=True)
@@ -119,7 +117,7 @@ class RolloutPlanner:
         self._plan = RolloutPlan()
         self._wakes: dict[str, dict[str, datetime]] = defaultdict(dict)
         """By namespace, when each rollout first woke a machine."""
-        self._timers: dict[str, datetime | None] = {}
+        self._available_since: dict[str, datetime | None] = {}
         """By rollout, since when it counts as available if it is now. None while one of its machines boots."""
 
     def plan(self) -> RolloutPlan:
@@ -151,14 +149,14 @@ class RolloutPlanner:
             is_changed = is_stuck and any(pod.deleting for pod in rollout.pods)
             return off_since is not None and (is_changed or (created_at is not None and created_at > off_since))
 
-        return RolloutRecord(finished=[rollout.key for rollout in self._versions(node) if not is_new(rollout)])
+        return RolloutRecord(finished=[rollout.key for rollout in self._rollouts_on(node) if not is_new(rollout)])
 
     @cached_property
     def _daemon_sets(self) -> list[DaemonSetSummary]:
         rolling = (entry for entry in self._view.all(DaemonSetSummary) if entry.state.is_rolling and not entry.deleting)
         return sorted(rolling, key=lambda entry: (entry.metadata.creation_timestamp or self._now, entry.uid))
 
-    def _versions(self, node: CoreNode) -> Iterator[Rollout]:
+    def _rollouts_on(self, node: CoreNode) -> Iterator[Rollout]:
         return find_daemon_set_rollouts(self._daemon_sets[:_MAX_DAEMON_SETS], node, self._view.pods_on(node.name))
 
     def _may_wake(self, pod: PodSummary, group: Group) -> bool:
@@ -169,7 +167,7 @@ class RolloutPlanner:
         old, new = machine.record, RolloutRecord(wakes=dict(machine.record.wakes))
         pods = [pod for pod in self._view.pods_on(machine.node.name) if self._may_wake(pod, machine.group)]
         waiting: list[Rollout] = []
-        for rollout in (*self._versions(machine.node), *find_pod_rollouts(pods)):
+        for rollout in (*self._rollouts_on(machine.node), *find_pod_rollouts(pods)):
             daemon_set = rollout.owner if isinstance(rollout.owner, DaemonSetSummary) else None
             if rollout.key in old.active and machine.group.wakes_for_rollouts:
                 if entry := self._follow(machine, rollout):
@@ -182,9 +180,9 @@ class RolloutPlanner:
                 if rollout.needs_node and daemon_set.state.has_old_pods and not machine.is_requested:
                     self._report(machine, rollout, "is woken only once for each change")
             elif daemon_set and machine.is_on and (rollout.is_available or not rollout.needs_node):
-                new.finished.append(rollout.key)
+                new.finished.append(rollout.key)  # The running machine may now power off without blocking it.
             elif rollout.needs_node and (daemon_set or not (machine.is_on or machine.is_requested)):
-                waiting.append(rollout)
+                waiting.append(rollout)  # Unlike a DaemonSet, a bound pod counts only while the machine is off.
         for rollout in waiting:
             self._start(machine, rollout, new)
         newest = sorted(new.wakes.items(), key=lambda item: item[1].at)[-_MAX_WAKES:]
@@ -193,7 +191,7 @@ class RolloutPlanner:
     def _follow(self, machine: _Machine, rollout: Rollout) -> ActiveRollout | None:
         """Return the updated entry of an active rollout, or None if it has ended."""
         inputs, now, entry = machine.inputs, self._now, machine.record.active[rollout.key]
-        available_since = self._timers.get(rollout.key) if machine.is_ready and rollout.is_available else None
+        available_since = self._available_since.get(rollout.key) if machine.is_ready and rollout.is_available else None
         entry = replace(entry, since=min(entry.since, now), available_since=available_since)
         times = (
             ends_at(entry, inputs.slot, inputs.claims, inputs.node),
@@ -211,7 +209,7 @@ class RolloutPlanner:
         blocker = self._why_not_allowed(machine, rollout) or (self._why_limited(machine, rollout) if is_wake else "")
         blocker = blocker or self._why_unavailable(machine)
         self._report(machine, rollout, blocker)
-        if blocker or self._is_shutting_down(machine) or len(record.active) >= _MAX_ACTIVE:
+        if blocker or self._must_wait_for_shutdown(machine) or len(record.active) >= _MAX_ACTIVE:
             return
         record.active[rollout.key] = ActiveRollout(abbreviate(rollout.subject, _MAX_SUBJECT_LENGTH), self._now)
         if is_wake:
@@ -224,7 +222,7 @@ class RolloutPlanner:
         claims = (claim for claim in machine.inputs.claims if claim.wants_machine)
         return any(source_of(claim) is not ROLLOUT or (claim.status.ready_at or self._now) > recent for claim in claims)
 
-    def _is_shutting_down(self, machine: _Machine) -> bool:
+    def _must_wait_for_shutdown(self, machine: _Machine) -> bool:
         if machine.is_requested or is_ready_for_handover(machine.inputs):
             return False
         return any(find_obstacles(machine.inputs, self._now, self._settings))
@@ -262,8 +260,10 @@ class RolloutPlanner:
         """Give the machines of a rollout one timer, because the first to leave makes it unavailable for the others."""
         is_booting = machine.is_requested and not machine.is_ready
         for key, entry in machine.record.active.items():
-            since = self._timers.get(key, self._now)
-            self._timers[key] = None if is_booting or since is None else min(since, entry.available_since or since)
+            since = self._available_since.get(key, self._now)
+            self._available_since[key] = (
+                None if is_booting or since is None else min(since, entry.available_since or since)
+            )
 
     def _report(self, machine: _Machine, rollout: Rollout, blocker: str) -> None:
         if not machine.is_on:
