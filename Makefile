@@ -327,12 +327,12 @@ test-kubernetes: chosen-server
 fuzz: $(TEST_ENV) $(INSTALLED)-fuzz ## Fuzz the parsers briefly (ARGS="--seconds=60 duration" for longer; needs Linux on x86-64)
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python test/fuzz/run.py $(ARGS)
 
-BENCH ?= cli kopf reclaim fleet wake pods request week home
+BENCH ?= cli kopf reclaim fleet wake pods request rollout week home
 
 .PHONY: bench
-bench: $(TEST_ENV) $(if $(filter kopf wake pods request,$(BENCH)),real-server) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
+bench: $(TEST_ENV) $(if $(filter kopf wake pods request rollout,$(BENCH)),real-server) $(if $(filter rollout,$(BENCH)),helm) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
 	@failed=0; for name in $(BENCH); do \
-		KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support \
+		KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
 			$(BIN)/python test/bench/bench_$$name.py $(ARGS) || failed=1; \
 	done; exit $$failed
 
