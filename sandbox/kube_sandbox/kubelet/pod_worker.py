@@ -103,7 +103,7 @@ class PodWorker:
         self._changed.set()
 
     def stop_for_shutdown(self) -> None:
-        """Stop the containers for good. The pod succeeds or fails according to their exit codes."""
+        """Stop the containers permanently. The pod succeeds or fails according to their exit codes."""
         self._shutdown_status = _SHUTDOWN_STATUS
         self._changed.set()
 

@@ -94,7 +94,7 @@ def test_woken_machine_powers_off_despite_a_rollout_and_a_cron_job(
 def test_helm_upgrade_of_a_daemon_set_boots_a_kept_node_once(
     pool, installation, cluster, workload, machines, e2e_environment, tmp_path
 ):
-    machine, other = machines  # The other machine has no slot, so its Node would block the rollout for good.
+    machine, other = machines  # The other machine has no slot, so its Node would block the rollout.
     cluster.patch(POOL, {"spec": {"nodeObjects": "Keep", "wakeOnDemand": {"idleTimeout": "1h"}}})
     pool.define(machine)
     release = HelmRelease("agent", NAMESPACE, e2e_environment.kubeconfig, tmp_path)
