@@ -55,9 +55,9 @@ class State(StrEnum):
     OTHER = "in another state"
 
 
-async def until(reached: Callable[[], object]) -> bool:
-    """Poll for at most `TIMEOUT`, and return whether the condition was reached."""
-    end = time.monotonic() + TIMEOUT
+async def until(reached: Callable[[], object], within: float = TIMEOUT) -> bool:
+    """Poll for at most `within` seconds, and return whether the condition was reached."""
+    end = time.monotonic() + within
     while not reached():
         if time.monotonic() > end:
             return False
@@ -182,7 +182,7 @@ async def ollama_cluster(observed: ObservedCluster, setup: manifests.Setup) -> A
         await cluster.create(*manifests.ollama_objects(setup))
         await until(lambda: cluster.gpu_ready_at and all(map(cluster.is_ready, manifests.MACHINES)))
         await cluster.create(*manifests.pool_objects(room.url))
-        if not await until(lambda: cluster.state() is State.OFF):
+        if not await until(lambda: cluster.state() is State.OFF, within=180):
             observed.children.check()
             raise TimeoutError(f"{setup}: the new machines were not powered off")
         yield cluster
