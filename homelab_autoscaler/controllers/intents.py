@@ -9,7 +9,7 @@ from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
-from homelab_autoscaler.claim.sources import SCHEDULE, source_of
+from homelab_autoscaler.claim.sources import ROLLOUT, SCHEDULE, source_of
 from homelab_autoscaler.demand.idle import demand_intent_from_status
 from homelab_autoscaler.demand.rollout.intent import rollout_intent
 from homelab_autoscaler.lifecycle.intent import Intent, IntentRow
@@ -35,16 +35,19 @@ def intent_table(
     return (
         IntentRow(partial(schedule_intent, schedule_states), has_controller=True),
         IntentRow(orphaned_claim_intent),
+        IntentRow(partial(_autoscaler_successor, is_autoscaler_connected), has_controller=True),
         IntentRow(demand_intent, has_controller=True),
-        IntentRow(partial(_autoscaler_after_window, is_autoscaler_connected), has_controller=True),
         IntentRow(partial(rollout_intent, predicted_rollouts)),
         IntentRow(partial(maintenance_intent, is_autoscaler_connected), has_controller=True),
     )
 
 
-def _autoscaler_after_window(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
-    """Leave a busy machine to Cluster Autoscaler after its window, if the schedule allows claims then."""
+def _autoscaler_successor(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
+    """Leave a busy machine to Cluster Autoscaler after a rollout, or after a window if the schedule allows that."""
     claim = inputs.snapshot.owning_claim
-    has_ended = claim is not None and claim.active and claim.deleting and source_of(claim) is SCHEDULE
-    may_hand_over = has_ended and is_on_demand_outside_windows(inputs.snapshot.schedules) and is_autoscaler_connected()
+    if claim is None or not claim.active:
+        return Intent()
+    source = source_of(claim)
+    is_after_window = source is SCHEDULE and claim.deleting and is_on_demand_outside_windows(inputs.snapshot.schedules)
+    may_hand_over = (source is ROLLOUT or is_after_window) and is_autoscaler_connected()
     return Intent(successor=autoscaler_request(inputs) if may_hand_over else None)

@@ -19,7 +19,7 @@ from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_api.v2alpha1.nodeclaim import StrayPod
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import hourly_rate
-from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
@@ -165,7 +165,7 @@ def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
     if claim is None or claim.phase is not ClaimPhase.READY or group is None or node is None:
         return False
-    if group.spec.wake_on_demand is None and source_of(claim) is not WAKE_ON_DEMAND:
+    if group.spec.wake_on_demand is None and source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}:
         return False
     if snapshot.gate_blocker(node) or is_force_requested(snapshot):
         return False

@@ -16,7 +16,7 @@ from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import locked_until
-from homelab_autoscaler.claim.sources import AUTOSCALER, MAINTENANCE, is_in_target, source_of
+from homelab_autoscaler.claim.sources import AUTOSCALER, MAINTENANCE, is_in_target
 from homelab_autoscaler.lifecycle.intent import Intent, expiry_intent
 from homelab_autoscaler.maintenance.record import INTERRUPTIONS, current_record, is_wake
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -66,11 +66,9 @@ class NextWake:
 def maintenance_intent(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
     """Start a wake that is due, or end the one that is running."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    if claim is None or not claim.active or not source_of(claim).is_background:
+    if claim is None or not claim.active or not is_wake(claim):
         return wake_intent(inputs)
     successor = autoscaler_request(inputs) if is_autoscaler_connected() else None
-    if not is_wake(claim):
-        return Intent(successor=successor)  # Pods can also arrive during a rollout.
     spec = claim.spec.model_copy(update={"expires_at": claim.spec.expires_at or expiry_to_set(snapshot)})
     return replace(expiry_intent(snapshot, claim.model_copy(update={"spec": spec})), successor=successor)
 
