@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections import defaultdict
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
@@ -28,6 +29,8 @@ _DAEMON_TOLERATIONS: Final = (
 )
 """See https://kubernetes.io/docs/concepts/workloads/controllers/daemonset/#taints-and-tolerations."""
 _OFF_TAINTS: Final = (*DRAIN_TAINTS, Taint(key=names.TAINT_UNREACHABLE, effect="NoSchedule"))
+_CRON_JOB_RUN: Final = re.compile(r"(.+)-\d{8,}")
+"""A CronJob names each Job after itself and the scheduled time, in minutes since 1970."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,12 +97,19 @@ def _room_of(node: CoreNode) -> Room:
 
 
 def _by_controller(pods: Iterable[PodSummary]) -> dict[str, list[PodSummary]]:
-    """Group the unfinished pods by the UID of their controller, or else by their template."""
+    """Group the unfinished pods by `_controller_of`."""
     groups = defaultdict(list)
     for pod in sorted((pod for pod in pods if not pod.ended), key=lambda pod: pod.key):
-        owner = pod.metadata.controller_owner()
-        groups[owner.uid if owner else f"{pod.namespace}/{pod.state.template}"].append(pod)
+        groups[_controller_of(pod)].append(pod)
     return groups
+
+
+def _controller_of(pod: PodSummary) -> str:
+    """Identify the pod's CronJob, or else its controller by UID, or else its template."""
+    owner = pod.metadata.controller_owner()
+    if owner and owner.kind == "Job" and (run := _CRON_JOB_RUN.fullmatch(owner.name)):
+        return f"{pod.namespace}/CronJob/{run[1]}"
+    return owner.uid if owner else f"{pod.namespace}/{pod.state.template}"
 
 
 def _digest(text: str) -> str:

@@ -40,7 +40,10 @@ def rollout_intent(predicted: Mapping[str, RolloutRecord], inputs: IntentInput) 
             end = ends_at(entry, slot, snapshot.claims, snapshot.node)
             if end is None or now < end:
                 request = ClaimRequest(ROLLOUT, group.spec.max_node_provision_time, requested_by=entry.subject)
-                return Intent(request=request, recheck_at=end)
+                # No event reports the end of a timed blocker, such as a keep-off.
+                return Intent(
+                    request=request, recheck_at=end or now + timedelta(seconds=inputs.settings.retry_interval)
+                )
     if claim is None or source_of(claim) is not ROLLOUT:
         return Intent()
     # Like an expiry, the release waits for an upgrade tool that has cordoned the node in the meantime.

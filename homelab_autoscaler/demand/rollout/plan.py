@@ -191,6 +191,8 @@ class RolloutPlanner:
     def _follow(self, machine: _Machine, rollout: Rollout) -> ActiveRollout | None:
         """Return the updated entry of an active rollout, or None if it has ended."""
         inputs, now, entry = machine.inputs, self._now, machine.record.active[rollout.key]
+        if machine.is_on and rollout.is_available and self._why_unavailable(machine):
+            return None  # A reclaimed machine, for example, runs its pods without a claim.
         available_since = self._available_since.get(rollout.key) if machine.is_ready and rollout.is_available else None
         entry = replace(entry, since=min(entry.since, now), available_since=available_since)
         times = (
@@ -248,7 +250,9 @@ class RolloutPlanner:
         """Return what outranks a wake, or "". A shutdown only delays it."""
         if machine.is_on and machine.is_requested:
             return ""
-        obstacle = self._candidates.find_obstacle(machine.inputs, machine.group, ENDED_BY_SHUTDOWN, is_running=False)
+        obstacle = self._candidates.find_obstacle(
+            machine.inputs, machine.group, ENDED_BY_SHUTDOWN, is_running=machine.is_requested
+        )
         return obstacle.message if obstacle else ""
 
     def _count_wakes(self, record: RolloutRecord) -> None:

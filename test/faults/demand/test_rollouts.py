@@ -10,17 +10,18 @@ from virtual.dry_run import predict
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
-from homelab_api.core import CoreNode
+from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.controllers.replicas import REPLICA_SETS
-from kube_sandbox.kubelet.runtime import READY_SECONDS
+from kube_sandbox.kubelet.runtime import READY_SECONDS, RUN_SECONDS
 
 ON_DEMAND = {"wakeOnDemand": {"idleTimeout": "1h"}}
 NEVER_READY = {READY_SECONDS: "-1"}
@@ -275,6 +276,43 @@ def test_blocked_wake_is_reported_and_follows_later(cluster, block, text):
 
 
 @pytest.mark.exhaustive
+def test_wake_that_a_keep_off_interrupts_continues_when_it_ends(cluster):
+    agent = sleeping_pool(cluster)
+    agent.set_image("v2", NEVER_READY)
+    cluster.run(8)
+    keep_off(cluster)
+    cluster.run(175)
+    assert (cluster.power(), sources(cluster)) == ("off", [])
+    cluster.run(25)
+    assert sources(cluster) == [Call.ROLLOUT]
+
+
+@pytest.mark.exhaustive
+def test_rollout_that_ends_on_a_reclaimed_machine_does_not_claim_it_again(cluster):
+    agent = sleeping_pool(cluster)
+    agent.set_image("v2")
+    cluster.run(8)
+    give_back = reclaim(cluster)
+    cluster.until("rolled out", agent.is_rolled_out, within=60)
+    cluster.run(5)
+    cluster.press_power_button()
+    cluster.run(70)
+    give_back()
+    cluster.run(90)
+    assert (boots(cluster), cluster.power()) == (1, "off")
+
+
+@pytest.mark.exhaustive
+def test_handover_during_the_boot_is_not_reported_as_a_failure(cluster):
+    agent = sleeping_pool(cluster)
+    agent.set_image("v2")
+    cluster.run(8)
+    cluster.apply_schedule(mode="OnDemandOutsideWindows", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.until("rolled out", agent.is_rolled_out, within=60)
+    assert (sources(cluster), warnings(cluster)) == ([Call.SCHEDULE], [])
+
+
+@pytest.mark.exhaustive
 def test_pool_without_the_feature_reports_the_wait_and_a_lost_record_is_rebuilt(cluster):
     agent = sleeping_pool(cluster, pool={})
     DaemonSet(cluster, "second")
@@ -328,6 +366,38 @@ def test_pod_that_is_bound_to_the_node_wakes_the_machine_once_a_day(cluster):
     for replicas in (0, 1):
         run_sync(cluster.plane.server.local().patch(path, {"spec": {"replicas": replicas}}))
         cluster.run(180)
+    assert cluster.commands() == CYCLE * 2
+    assert "same controller" in warnings(cluster, "PodSummary")[-1]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("successor", [Call.WAKE_ON_DEMAND, Call.INCREASE_SIZE])
+def test_bound_pod_is_not_evicted_after_its_wake_in_a_pool_without_wake_on_demand(cluster, successor):
+    calls = AutoscalerCallTracker(cluster.clock)
+    cluster.assembly = replace(cluster.assembly, autoscaler_calls=calls)
+    cluster.restart()
+    sleeping_pool(cluster, pool={"maintenance": {}})
+    create_replica_set(cluster)
+    cluster.run(40)
+    (pod,) = (pod for pod in cluster.pods() if pod.name.startswith("app"))
+    if successor is Call.INCREASE_SIZE:
+        calls.record_call()
+    cluster.run(50)
+    assert (sources(cluster), cluster.get(type(pod), pod.name).deleting) == ([successor], False)
+    if successor is Call.WAKE_ON_DEMAND:
+        run_sync(cluster.plane.server.local().delete(resources.path(REPLICA_SETS, NAMESPACE, "app")))
+        wait_until_off(cluster, within=800)
+
+
+@pytest.mark.exhaustive
+def test_runs_of_a_cron_job_count_as_one_controller(cluster):
+    sleeping_pool(cluster)
+    pod = {"containers": [{"name": "c", "image": "app"}], "tolerations": EVERY_TAINT, "restartPolicy": "Never"}
+    pod |= {"nodeSelector": {"kubernetes.io/hostname": "node-m"}}
+    spec = {"template": {"metadata": {"annotations": {RUN_SECONDS: "5"}}, "spec": pod}}
+    for name in ("trim-29000000", "trim-29000002"):
+        cluster.client.create_json(Job, {"metadata": {"name": name}, "spec": spec}, NAMESPACE)
+        cluster.run(120)
     assert cluster.commands() == CYCLE * 2
     assert "same controller" in warnings(cluster, "PodSummary")[-1]
 
