@@ -159,7 +159,6 @@ class Candidates:
         if shutdown is None or not any(kind in ENDED_BY_SHUTDOWN and kind not in ignored for kind in kinds):
             return None
         self.recheck(shutdown.until)
-        self.recheck(shutdown.off_at)
         return shutdown
 
     def _is_returned(self, inputs: AvailabilityInput) -> bool:

@@ -5,10 +5,8 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from homelab_api.driver_catalog import is_relay
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.availability import ObstacleKind
-from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -16,7 +14,6 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.claim.availability import AvailabilityInput
     from homelab_autoscaler.settings import Settings
 
@@ -39,15 +36,11 @@ class ShutdownWait(NamedTuple):
 
     Attributes:
         until: When pods stop waiting for it.
-        off_at: When the machine may boot again, if its power device has confirmed the power-off. Otherwise None.
+        is_over: Whether the power device has confirmed the power-off, although the Node does not show it yet.
     """
 
     until: datetime
-    off_at: datetime | None = None
-
-    def is_over(self, now: datetime) -> bool:
-        """Return whether the machine may boot, although its Node does not show that it is off."""
-        return self.off_at is not None and self.off_at <= now
+    is_over: bool = False
 
 
 def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Settings) -> ShutdownWait | None:
@@ -66,12 +59,6 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
     elif any(job.failed and job.name == record.job_name for job in inputs.jobs):
         return None
     else:
-        is_off = record.is_status_at_power_off(inputs.node)
         until = record.ended_at + timedelta(seconds=settings.power_off_wait)
-        wait = ShutdownWait(until, record.ended_at + _minimum_off_time(slot) if is_off else None)
+        wait = ShutdownWait(until, record.is_status_at_power_off(inputs.node))
     return wait if wait and now < wait.until else None
-
-
-def _minimum_off_time(slot: Node) -> timedelta:
-    drivers = slot.spec.power.drivers() if slot.spec.power else ()
-    return timedelta(seconds=POWER_CYCLE_PAUSE if any(is_relay(name, spec) for _, name, spec in drivers) else 0)

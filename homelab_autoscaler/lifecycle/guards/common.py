@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from datetime import datetime, timedelta
+
+from homelab_api.driver_catalog import is_relay
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.phase import Operation, next_event
+from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
 from homelab_autoscaler.slot.takeover import TAKEOVER
 
 
@@ -98,10 +102,21 @@ def locked(inputs: GuardInput) -> Blocked | None:
 
 
 def device_cooling_down(inputs: GuardInput) -> Blocked | None:
-    """Leave a pause between two Jobs that use the same power device."""
+    """Leave a pause between two Jobs that use the same power device. A relay stays off for ten seconds."""
     job = inputs.job
     until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
+    until = until or _minimum_off_time_end(inputs)
     if until is None:
         return None
     message = "pausing briefly after the previous Job on the same power device"
     return Blocked("DeviceCooldown", message, until, Effect.PAUSE, condition_type=None, is_routine=True)
+
+
+def _minimum_off_time_end(inputs: GuardInput) -> datetime | None:
+    """Return until when a relay stays off. After a shorter outage, the machine may not notice it and stay off."""
+    power, off_at = inputs.snapshot.slot.spec.power, inputs.snapshot.shutdown_ended_at()
+    if inputs.operation is not Operation.START_NODE or power is None or off_at is None:
+        return None
+    until = off_at + timedelta(seconds=POWER_CYCLE_PAUSE)
+    has_relay = any(is_relay(name, spec) for _, name, spec in power.drivers())
+    return until if has_relay and inputs.snapshot.now < until else None

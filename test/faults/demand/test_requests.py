@@ -7,7 +7,7 @@ from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api import names
 from homelab_api.core import Lease, Pod
-from homelab_api.v2alpha1 import Group, Reason
+from homelab_api.v2alpha1 import Call, Group, Reason
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
@@ -138,6 +138,26 @@ def test_boot_waits_for_the_heartbeat_after_ssh_and_for_ten_seconds_after_a_rela
     create_pending_pod(cluster.client, "p")
     wait_for_shutdown_job(cluster)
     assert earliest <= cluster.until("the boot", lambda: cluster.commands("a") == ["on", "off", "on"]) <= latest
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("is_manual", [False, True])
+def test_relay_stays_off_for_ten_seconds_if_the_heartbeat_has_already_expired(cluster, is_manual):
+    cluster.apply_group(wakeOnDemand={})
+    power = {"startup": PLUG, "shutdown": {"sequence": [SSH, PLUG]}}
+    cluster.add_machine("a", slot={"startupPodSpec": None, "shutdownPodSpec": None, "power": power}, boot_seconds=5)
+    cluster.set_power_script("on", "a")
+    cluster.set_power_script("off", "a", seconds=70, result=PowerResult(power_state="off"))
+    cluster.delete_claim(cluster.claim_and_wait_until_ready("a"), Reason.DELETED_BY_HAND)
+    cluster.run(1)
+    wait_for_shutdown_job(cluster)
+    cluster.run(3)
+    if is_manual:
+        cluster.create_claim("a", Call.MANUAL)
+    else:
+        create_pending_pod(cluster.client, "p")
+    cluster.restart()
+    assert 6 <= cluster.until("the boot", lambda: cluster.commands("a") == ["on", "off", "on"]) <= 10
 
 
 def test_pod_wakes_another_machine_if_the_shutdown_fails(cluster):
