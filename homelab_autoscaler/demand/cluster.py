@@ -23,7 +23,6 @@ from homelab_autoscaler.demand.pod_fit.device_summaries import (
 )
 from homelab_autoscaler.demand.pod_fit.devices import Devices
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
-from homelab_autoscaler.demand.pod_fit.rejection import RejectionCause
 from homelab_autoscaler.demand.pod_fit.rooms import current_rooms
 from homelab_autoscaler.demand.pod_fit.volumes import Storage
 from homelab_autoscaler.lifecycle.snapshot_readers import (
@@ -36,7 +35,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 from homelab_autoscaler.slot.device_conflicts import device_index_keys, find_lost_device
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request
-from homelab_autoscaler.slot.remembered_node import DRIVER, LABEL, RESOURCE
+from homelab_autoscaler.slot.remembered_node import LABEL, RESOURCE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -101,14 +100,17 @@ class ClusterView:
         return self.devices.add_needs(pod, needs) if SliceSummary in self.objects else needs
 
     @cached_property
+    def pending_needs(self) -> set[Needs]:
+        """The needs of the unschedulable pods."""
+        return {self.needs_of(pod) for pod in self.pods_on("") if pod.state.unschedulable_since and not pod.deleting}
+
+    @cached_property
     def needed_features(self) -> set[str]:
-        """What the unschedulable pods need, as keys of `RememberedNode.missing`. `DRIVER` stands for any driver."""
-        pending = {self.needs_of(pod) for pod in self.pods_on("") if pod.state.unschedulable_since and not pod.deleting}
-        rules = [rule for needs in pending for rule in needs.rules]
+        """The resources and labels that the unschedulable pods need, as keys of `RememberedNode.missing`."""
+        rules = [rule for needs in self.pending_needs for rule in needs.rules]
         return {
-            *(RESOURCE + name for needs in pending for name, _ in needs.requests),
+            *(RESOURCE + name for needs in self.pending_needs for name, _ in needs.requests),
             *(LABEL + entry.key for rule in rules for term in rule.terms for entry in term),
-            *(DRIVER for rule in rules if rule.rejection.cause is RejectionCause.DEVICE),
         }
 
     def rooms_of(self, nodes: Iterable[CoreNode], pods: Iterable[PodSummary]) -> dict[str, Room]:
@@ -178,14 +180,16 @@ class ClusterView:
         return self._indexes[kind, keys_of].get(key, ())
 
 
-def read_cluster_view(client: Client, namespace: str | None) -> ClusterView:
+def read_cluster_view(client: Client, namespace: str | None, *, needs_devices: bool = False) -> ClusterView:
     """List all objects from the API server. `namespace` is the pools' namespace, or None for all namespaces.
+
+    The DRA kinds are left out if they are not served, or if they are denied and `needs_devices` is False.
 
     Raises:
         ApiError: A request failed.
     """
     objects = {kind: client.list(kind, namespace if kind in POOL_KINDS else None).items for kind in VIEW_KINDS}
-    with suppress(ForbiddenError, KindNotServedError):
+    with suppress(KindNotServedError) if needs_devices else suppress(KindNotServedError, ForbiddenError):
         objects |= {kind: client.list(kind).items for kind in DEVICE_KINDS}
     return ClusterView(objects)
 

@@ -6,10 +6,11 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api.meta import format_time
+from homelab_autoscaler.demand.pod_fit.devices import needs_other_driver
 from homelab_autoscaler.slot.remembered_node import (
     DRIVER,
     FEATURE_WAIT,
-    FIRST_DRIVER,
+    UNSEEN_DRIVER,
     RememberedNode,
     describe_keys,
 )
@@ -42,12 +43,19 @@ def find_feature_wait(view: ClusterView, slot: Node, now: datetime) -> FeatureWa
     if not record.waiting_since <= now < until:
         return None
     is_expected = any(record.missing.get(key) == 0 for key in record.features)
-    needed = (DRIVER if key.startswith(DRIVER) else key for key in record.missing)
-    if not is_expected and view.needed_features.isdisjoint(needed):
+    if not is_expected and view.needed_features.isdisjoint(record.missing) and not _is_driver_needed(view, record):
         return None
-    keys = [key for key in record.missing if key != FIRST_DRIVER]
+    keys = [key for key in record.missing if key != UNSEEN_DRIVER]
     missing = describe_keys(keys, len(keys)) or "a DRA driver"
     return FeatureWait(f"node {record.name} is ready, but waits for {missing} until {format_time(until)}", until)
+
+
+def _is_driver_needed(view: ClusterView, record: RememberedNode) -> bool:
+    """Return whether the machine may still get a DRA driver, and a pending pod needs one that is not running there."""
+    if not any(key.startswith(DRIVER) for key in record.missing):
+        return False
+    running = [name for name in record.device_drivers or () if DRIVER + name not in record.missing]
+    return any(needs_other_driver(needs, running) for needs in view.pending_needs)
 
 
 def settled_at(view: ClusterView, claim: NodeClaim, settings: Settings, now: datetime) -> datetime | None:

@@ -45,8 +45,8 @@ FEATURE_WAIT: Final = timedelta(minutes=10)
 RESOURCE: Final = "resource "
 LABEL: Final = "label "
 DRIVER: Final = "DRA driver "
-FIRST_DRIVER: Final = f"{DRIVER}(any)"
-"""Is missing until a machine has had a driver, or has been ready for `FEATURE_WAIT` without one."""
+UNSEEN_DRIVER: Final = f"{DRIVER}(any)"
+"""Is missing until a machine has been ready for `FEATURE_WAIT` once, because one driver may start after another."""
 
 _NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 _DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"

@@ -16,10 +16,10 @@ from homelab_autoscaler.demand.pod_fit.needs import Needs
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.pod_fit.selectors import EVERY_NODE, NodeRule, Requirement, Term, matches
 from homelab_autoscaler.phase import observed_power
-from homelab_autoscaler.slot.remembered_node import FIRST_DRIVER, RememberedNode
+from homelab_autoscaler.slot.remembered_node import UNSEEN_DRIVER, RememberedNode
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Collection, Iterable, Sequence
 
     from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node
@@ -35,14 +35,29 @@ if TYPE_CHECKING:
     from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 
 _DRIVER: Final = "driver:"
-"""The prefix of the label for each driver. The label with only the prefix is "some", "unknown" or "unconfirmed"."""
-_HAS_ANY_DRIVER: Final[Term] = (Requirement(_DRIVER, "In", ("some",)),)
+"""The prefix of the label for each driver. The label with only the prefix means that there is any driver."""
+_OTHER_DRIVERS: Final = "other drivers"
+"""The label of a machine that may have more drivers than are known. It is "unknown" or "unconfirmed"."""
+_HAS_ANY_DRIVER: Final[Term] = (Requirement(_DRIVER, "Exists"),)
 _MAX_LISTED_DRIVERS: Final = 3
 
 
 def drivers_on(node_name: str, slices: Iterable[SliceSummary]) -> frozenset[str]:
     """Return the drivers that publish devices of this node."""
     return frozenset(entry.driver for entry in slices if entry.driver and entry.node_name == node_name)
+
+
+def needs_other_driver(needs: Needs, drivers: Collection[str]) -> bool:
+    """Return whether a pod requests a device that none of these drivers can provide."""
+    rules, labels = (
+        (rule for rule in needs.rules if rule.rejection.cause is RejectionCause.DEVICE),
+        _driver_labels(drivers),
+    )
+    return any(not any(matches(term, labels) for term in rule.terms) for rule in rules)
+
+
+def _driver_labels(drivers: Collection[str]) -> dict[str, str]:
+    return {_DRIVER + name: "" for name in ("", *drivers)} if drivers else {}
 
 
 class Devices:
@@ -67,13 +82,11 @@ class Devices:
         record = RememberedNode.read(slot)
         remembered = record.device_drivers if record else None
         drivers = drivers_on(room.name, self._slices_by_node.get(room.name, ())).union(remembered or ())
-        labels = {_DRIVER + driver: "" for driver in drivers}
-        if drivers:
-            labels[_DRIVER] = "some"
-        elif slot is not None and remembered is None:
-            labels[_DRIVER] = "unknown"
-        elif record is not None and FIRST_DRIVER in record.missing:
-            labels[_DRIVER] = "unknown" if observed_power(node) is PowerState.ON else "unconfirmed"
+        labels = _driver_labels(drivers)
+        if slot is not None and remembered is None:
+            labels[_OTHER_DRIVERS] = "unknown"
+        elif record is not None and UNSEEN_DRIVER in record.missing:
+            labels[_OTHER_DRIVERS] = "unknown" if observed_power(node) is PowerState.ON else "unconfirmed"
         return replace(room, labels={**room.labels, **labels}) if labels else room
 
     def add_needs(self, pod: PodSummary, needs: Needs) -> Needs:
@@ -119,13 +132,13 @@ class Devices:
 def with_unknown_machines(needs: Needs, rooms: Sequence[Room]) -> Needs:
     """Return needs that also allow the machines whose drivers are unknown.
 
-    A machine that had no driver during a short boot is allowed only if none of `rooms` has a suitable driver.
+    A machine that has had only short boots is allowed only if none of `rooms` has a suitable driver.
     """
 
     def relaxed(rule: NodeRule) -> NodeRule:
         is_offered = any(matches(term, room.labels) for term in rule.terms for room in rooms)
         states = ("unknown",) if is_offered else ("unknown", "unconfirmed")
-        return rule._replace(terms=(*rule.terms, (Requirement(_DRIVER, "In", states),)))
+        return rule._replace(terms=(*rule.terms, (Requirement(_OTHER_DRIVERS, "In", states),)))
 
     rules = (relaxed(rule) if rule.rejection.cause is RejectionCause.DEVICE else rule for rule in needs.rules)
     return needs._replace(rules=tuple(rules))

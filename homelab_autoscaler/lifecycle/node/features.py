@@ -19,9 +19,9 @@ from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import (
     DRIVER,
     FEATURE_WAIT,
-    FIRST_DRIVER,
     LABEL,
     RESOURCE,
+    UNSEEN_DRIVER,
     RememberedNode,
     describe_keys,
     is_discovered_label,
@@ -71,7 +71,7 @@ def with_features(
         known_drivers = sorted(name for name in {*drivers, *(known_drivers or ())} if DRIVER + name not in lost)
     current = {key: value for key, value in labels.items() if is_in_service or key in old.running_labels}
     labels = current | {key: value for key, value in held_labels.items() if LABEL + key not in lost}
-    return replace(
+    new = replace(
         record,
         allocatable=resources | {name: text for name, text in held_resources.items() if RESOURCE + name not in lost},
         running_labels={key: value for key, value in labels.items() if record.labels.get(key) != value},
@@ -81,6 +81,8 @@ def with_features(
         waiting_since=progress.waiting_since,
         arrived_at=progress.arrived_at,
     ).with_valid_features()
+    has_new_driver = new.waiting_since is not None and set(new.device_drivers or ()) - set(old.device_drivers or ())
+    return replace(new, arrived_at=snapshot.now.replace(microsecond=0)) if has_new_driver else new
 
 
 def missing_features_condition(slot: Node) -> Condition | None:
@@ -110,7 +112,7 @@ def _track(
         may_count: False while the ResourceSlices are unknown, for example just after a restart of the operator.
     """
     now, missing = snapshot.now.replace(microsecond=0), {key: old.missing.get(key, 0) for key in absent}
-    boot = _boot_of(snapshot, node)
+    boot = _boot_of(old, snapshot, node)
     if boot != old.boot and absent:
         return replace(old, missing=missing, boot=boot, waiting_since=now)
     if boot != old.boot or old.waiting_since is None:
@@ -125,10 +127,12 @@ def _track(
     return replace(old, missing=counted, waiting_since=None)
 
 
-def _boot_of(snapshot: SlotSnapshot, node: CoreNode) -> str:
-    """Identify the current boot. A machine that sleeps keeps its boot ID."""
-    powered_on_at = snapshot.power_on_record and snapshot.power_on_record.since
-    return f"{node.status.node_info.boot_id[:36]}/{format_time(powered_on_at) if powered_on_at else ''}"
+def _boot_of(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) -> str:
+    """Identify the current boot. A machine that sleeps keeps its boot ID, so each startup Job also begins a boot."""
+    prefix, power_on = f"{node.status.node_info.boot_id[:36]}/", snapshot.power_on_record
+    if power_on and power_on.since and power_on.startup_claim_uid:
+        return prefix + format_time(power_on.since)
+    return old.boot if old.boot.startswith(prefix) else prefix
 
 
 def _is_reduced(name: str, remembered: str, resources: dict[str, str]) -> bool:
@@ -165,12 +169,12 @@ def _absent_drivers(
     old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode, drivers: AbstractSet[str] | None
 ) -> set[str]:
     if drivers is None:
-        is_same_boot = old.boot == _boot_of(snapshot, node)
-        still_missing = (key for key, boots in old.missing.items() if boots or is_same_boot or key == FIRST_DRIVER)
+        is_same_boot = old.boot == _boot_of(old, snapshot, node)
+        still_missing = (key for key, boots in old.missing.items() if boots or is_same_boot or key == UNSEEN_DRIVER)
         return {key for key in still_missing if key.startswith(DRIVER)}
     absent = {DRIVER + name for name in old.device_drivers or () if name not in drivers}
     is_first_look = old.device_drivers is None and not is_ready_for(node, FEATURE_WAIT, snapshot.now)
-    return absent | ({FIRST_DRIVER} if not drivers and (is_first_look or FIRST_DRIVER in old.missing) else set())
+    return absent | ({UNSEEN_DRIVER} if is_first_look or UNSEEN_DRIVER in old.missing else set())
 
 
 def _absent_configured(

@@ -4,6 +4,7 @@ import json
 from dataclasses import replace
 
 import pytest
+from dra_objects import uses
 from fit_builders import anti_affinity
 
 from homelab_api import names
@@ -12,7 +13,9 @@ from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.pods import pending_pod_references
+from homelab_autoscaler.demand.pod_fit.device_summaries import SliceSummary
 from homelab_autoscaler.demand.trigger import Trigger
+from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.slot.freeze import Freeze
 
 pytestmark = pytest.mark.faults
@@ -140,3 +143,20 @@ def test_pod_is_found_and_completed_in_any_namespace(cluster, cli):
     connection = Cluster(cluster.client, cluster.clock)
     assert set(pending_pod_references(connection, "pod/a")) == {"pod/app"}
     assert pending_pod_references(connection, "pod/media/") == ["pod/media/app"]
+
+
+def test_pod_with_a_resource_claim_is_not_compared_with_machines_if_the_user_may_not_list_devices(
+    cluster, cli, monkeypatch
+):
+    list_objects = cluster.client.list
+
+    def deny_slices(kind, *arguments, **options):
+        if kind is SliceSummary:
+            raise ForbiddenError("cannot list resourceslices", status=403)
+        return list_objects(kind, *arguments, **options)
+
+    monkeypatch.setattr(cluster.client, "list", deny_slices)
+    create_pod(cluster)
+    create_pod(cluster, "gpu", **uses("gpu"))
+    assert "it waits for machine m" in cli("explain", "pod/app")
+    assert "cannot be compared with the machines: cannot list resourceslices" in cli("explain", "pod/gpu")

@@ -7,7 +7,7 @@ from virtual.devices import GPU, create_dra_objects, report_gpus, serve_dra
 from virtual.pending_pods import CAPACITY, create_pending_pod
 
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import Call, ClaimCondition, Group, Node, SlotCondition
+from homelab_api.v2alpha1 import Call, ClaimCondition, Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.demand.cluster import read_cluster_view
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.device_summaries import SliceSummary
@@ -187,6 +187,21 @@ def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster, no
 
 
 @pytest.mark.exhaustive
+def test_return_from_a_reclaim_does_not_count_as_another_boot_without_the_gpu(cluster):
+    add_pool(cluster, minSize=1)
+    wait_until_ready(cluster)
+    report_gpus(cluster, "m", 1)
+    report_gpus(cluster, "m", 0)
+    cluster.run(610)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, NAMESPACE)
+    cluster.run(30)
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    cluster.run(650)
+    assert (cluster.commands(), cluster.node().spec.unschedulable) == (["on"], False)
+    assert RememberedNode.read(cluster.slot()).missing == {f"resource {GPU}": 1}
+
+
+@pytest.mark.exhaustive
 def test_one_of_two_gpus_is_not_forgotten_in_one_boot(cluster):
     add_pool(cluster)
     learn_gpus(cluster, count=2)
@@ -283,6 +298,24 @@ def test_unknown_machine_is_tried_next_and_waits_for_its_first_driver(cluster):
     cluster.run(550)
     assert (requested(cluster), RememberedNode.read(cluster.slot("a")).missing) == ([], {})
     assert explain(cluster).machines["a"].message == f"has no devices of DRA driver {GPU_DRIVER}"
+
+
+@pytest.mark.exhaustive
+def test_first_boot_waits_for_the_needed_driver_after_another_one_has_started(cluster):
+    serve_dra(cluster)
+    add_pool(cluster, "ab")
+    gpu_class = device_class("gpu", f"device.driver == '{GPU_DRIVER}'")
+    create_dra_objects(cluster, gpu_class, resource_claim("gpu", request("gpu")))
+    add_rejected_pod(cluster, **uses("gpu"))
+    wait_until_ready(cluster)
+    create_dra_objects(cluster, resource_slice("cpu", "cpu.example.com", nodeName="node-a"))
+    cluster.run(120)
+    assert requested(cluster) == ["a"]
+    create_dra_objects(cluster, resource_slice("gpu", nodeName="node-a"))
+    cluster.run(50)
+    assert requested(cluster) == ["a"]
+    cluster.run(20)  # The scheduler still rejects the pod, and no other driver would help it.
+    assert "b" in requested(cluster)
 
 
 @pytest.mark.exhaustive

@@ -12,7 +12,7 @@ from homelab_autoscaler.demand.pod_fit.devices import Devices
 from homelab_autoscaler.demand.pod_fit.driver_names import selected_drivers
 from homelab_autoscaler.demand.pod_fit.packing import MachineOption
 from homelab_autoscaler.runtime.client.decoding import parse_document, to_model
-from homelab_autoscaler.slot.remembered_node import FIRST_DRIVER, RememberedNode
+from homelab_autoscaler.slot.remembered_node import UNSEEN_DRIVER, RememberedNode
 
 pytestmark = pytest.mark.requirement("FIT-11")
 A, B = 'device.driver == "a.io"', 'device.driver == "b.io"'
@@ -77,7 +77,7 @@ def slots(make_slot):
 
     return {
         "empty": remembering("empty", device_drivers=[]),
-        "short": remembering("short", device_drivers=[], missing={FIRST_DRIVER: 0}),
+        "short": remembering("short", device_drivers=[], missing={UNSEEN_DRIVER: 0}),
         "unseen": make_slot("unseen"),
         "gpu": remembering("gpu", device_drivers=[GPU_DRIVER]),
     }
