@@ -195,7 +195,7 @@ class WakePlanner:
         chosen, machines = choice.placed.get(pod.key), choice.rejected
         if chosen is not None:
             slot, action = self._slots_by_name[chosen], "it wakes" if chosen in choice.wake else "it waits for"
-            is_deferred = (shutdown := self._candidates.of(slot).shutdown) and not shutdown.is_over
+            is_deferred = (shutdown := self._candidates.of(slot).shutdown) and not shutdown.may_boot
             message = describe_deferred(chosen) if is_deferred else f"{action} machine {chosen}"
             wait = None if chosen in choice.wake else find_feature_wait(self._view, slot, self._now)
             return PodVerdict(f"{message}: {wait.message}" if wait else message, slot, machines)
@@ -206,7 +206,7 @@ class WakePlanner:
     def _add_wake(self, plan: WakePlan, entry: Candidate, request: ClaimRequest, pods: Sequence[PodSummary]) -> None:
         claims = self._view.claims_of(entry.slot)
         wake, is_off = Wake(entry.slot, request.with_handover(claims), pods), entry.shutdown is None
-        if entry.shutdown and entry.shutdown.is_over:
+        if entry.shutdown and entry.shutdown.may_boot:
             is_off = not any(claim.active for claim in claims)
             plan.powered_off += [] if is_off else [entry.slot]
         (plan.wakes if is_off else plan.deferred).append(wake)

@@ -36,11 +36,11 @@ class ShutdownWait(NamedTuple):
 
     Attributes:
         until: When pods stop waiting for it.
-        is_over: Whether the power device has confirmed the power-off, although the Node does not show it yet.
+        may_boot: Whether the power device has confirmed the power-off, although the Node does not show it yet.
     """
 
     until: datetime
-    is_over: bool = False
+    may_boot: bool = False
 
 
 def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Settings) -> ShutdownWait | None:

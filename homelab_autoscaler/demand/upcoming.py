@@ -42,8 +42,8 @@ def find_feature_wait(view: ClusterView, slot: Node, now: datetime) -> FeatureWa
     until = record.waiting_since + FEATURE_WAIT
     if not record.waiting_since <= now < until:
         return None
-    is_expected = any(record.missing.get(key) == 0 for key in record.features)
-    if not is_expected and view.needed_features.isdisjoint(record.missing) and not _is_driver_needed(view, record):
+    is_newly_missing = any(record.missing.get(key) == 0 for key in record.features)
+    if not is_newly_missing and view.needed_features.isdisjoint(record.missing) and not _is_driver_needed(view, record):
         return None
     keys = [key for key in record.missing if key != UNSEEN_DRIVER]
     missing = describe_keys(keys, len(keys)) or "a DRA driver"

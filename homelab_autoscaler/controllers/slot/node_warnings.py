@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.quantity import parse_quantity, valid_quantities
 from homelab_api.v2alpha1 import PowerState, SlotCondition
-from homelab_autoscaler.lifecycle.node.features import is_ready_for
+from homelab_autoscaler.lifecycle.node.features import has_been_ready_for
 from homelab_autoscaler.slot.configured_metadata import configured_metadata
 from homelab_autoscaler.slot.remembered_node import describe_keys
 
@@ -35,7 +35,7 @@ def capacity_mismatch_condition(snapshot: SlotSnapshot) -> Condition | None:
     if node is None or snapshot.power is not PowerState.ON:
         return None
     allocatable = valid_quantities(node.status.allocatable)
-    is_settled = not node.spec.unschedulable and is_ready_for(node, _DEVICE_PLUGIN_WAIT, snapshot.now)
+    is_settled = not node.spec.unschedulable and has_been_ready_for(node, _DEVICE_PLUGIN_WAIT, snapshot.now)
     differences = []
     for name, text in sorted(valid_quantities(snapshot.slot.spec.node_capacity).items()):
         reported = allocatable.get(name, "0")

@@ -65,18 +65,19 @@ def with_features(
         absent = {RESOURCE + name for name in held_resources} | {LABEL + key for key in held_labels}
         absent |= _absent_drivers(old, snapshot, node, drivers) | _absent_configured(old, snapshot, node, resources)
         progress = _track(old, absent, snapshot, node, may_count=drivers is not None)
-    lost = {key for key, boots in progress.missing.items() if boots >= _BOOTS_TO_FORGET}
+    forgotten = {key for key, boots in progress.missing.items() if boots >= _BOOTS_TO_FORGET}
     known_drivers = old.device_drivers
     if drivers or (drivers is not None and is_in_service):
-        known_drivers = sorted(name for name in {*drivers, *(known_drivers or ())} if DRIVER + name not in lost)
+        known_drivers = sorted(name for name in {*drivers, *(known_drivers or ())} if DRIVER + name not in forgotten)
     current = {key: value for key, value in labels.items() if is_in_service or key in old.running_labels}
-    labels = current | {key: value for key, value in held_labels.items() if LABEL + key not in lost}
+    labels = current | {key: value for key, value in held_labels.items() if LABEL + key not in forgotten}
     new = replace(
         record,
-        allocatable=resources | {name: text for name, text in held_resources.items() if RESOURCE + name not in lost},
+        allocatable=resources
+        | {name: text for name, text in held_resources.items() if RESOURCE + name not in forgotten},
         running_labels={key: value for key, value in labels.items() if record.labels.get(key) != value},
         device_drivers=known_drivers,
-        missing={key: boots for key, boots in progress.missing.items() if key not in lost},
+        missing={key: boots for key, boots in progress.missing.items() if key not in forgotten},
         boot=progress.boot,
         waiting_since=progress.waiting_since,
         arrived_at=progress.arrived_at,
@@ -88,11 +89,11 @@ def with_features(
 def missing_features_condition(slot: Node) -> Condition | None:
     """Return a condition if the machine has lacked a remembered feature for a whole wait."""
     record = RememberedNode.read(slot)
-    lost = {key: boots for key, boots in record.missing.items() if boots} if record else {}
-    if record is None or not lost:
+    absent = {key: boots for key, boots in record.missing.items() if boots} if record else {}
+    if record is None or not absent:
         return None
     message = (
-        f"node {record.name} no longer has {describe_keys(list(lost), len(lost))} (boot {max(lost.values())} of "
+        f"node {record.name} no longer has {describe_keys(list(absent), len(absent))} (boot {max(absent.values())} of "
         f"{_BOOTS_TO_FORGET}). After {_BOOTS_TO_FORGET} such boots in a row, pods that need this no longer wake the "
         "machine. Check the driver, device plugin or agent on the node"
     )
@@ -149,7 +150,11 @@ def _node_labels(snapshot: SlotSnapshot, node: CoreNode) -> dict[str, str]:
 
 
 def _held_labels(old: RememberedNode, snapshot: SlotSnapshot, node: CoreNode) -> dict[str, str]:
-    """Return the remembered labels that an agent has removed or set to false. A user's change is not among them."""
+    """Return the remembered labels to keep, although the Node may no longer have them.
+
+    These are the labels that change while the operator drains the node, and those that an agent has removed or set to
+    false. Any other change is a user's, and the record follows it.
+    """
     is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
     is_down = not is_starting and (snapshot.power is not PowerState.ON or node.spec.unschedulable)
     is_stopping = is_down and not node.status_unknown and node.spec.unschedulable and not has_foreign_cordon(node)
@@ -173,7 +178,7 @@ def _absent_drivers(
         still_missing = (key for key, boots in old.missing.items() if boots or is_same_boot or key == UNSEEN_DRIVER)
         return {key for key in still_missing if key.startswith(DRIVER)}
     absent = {DRIVER + name for name in old.device_drivers or () if name not in drivers}
-    is_first_look = old.device_drivers is None and not is_ready_for(node, FEATURE_WAIT, snapshot.now)
+    is_first_look = old.device_drivers is None and not has_been_ready_for(node, FEATURE_WAIT, snapshot.now)
     return absent | ({UNSEEN_DRIVER} if is_first_look or UNSEEN_DRIVER in old.missing else set())
 
 
@@ -189,7 +194,7 @@ def _absent_configured(
 def _expected_in_first_boot(snapshot: SlotSnapshot, node: CoreNode) -> set[str]:
     """Return the devices and labels of the Group's template, for which the machine may have been woken."""
     template = snapshot.group.spec.template if snapshot.group else None
-    if template is None or is_ready_for(node, FEATURE_WAIT, snapshot.now):
+    if template is None or has_been_ready_for(node, FEATURE_WAIT, snapshot.now):
         return set()
     return _devices_in(template.capacity | template.allocatable) | {LABEL + key for key in template.labels}
 
@@ -199,7 +204,7 @@ def _devices_in(resources: dict[str, str]) -> set[str]:
     return {RESOURCE + name for name, text in amounts if "/" in name and parse_quantity(text)}
 
 
-def is_ready_for(node: CoreNode, duration: timedelta, now: datetime) -> bool:
+def has_been_ready_for(node: CoreNode, duration: timedelta, now: datetime) -> bool:
     """Return whether the node has been Ready for at least this long."""
     ready = node.condition("Ready")
     since = ready.last_transition_time if ready and ready.status == "True" else None
