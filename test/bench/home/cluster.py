@@ -103,7 +103,8 @@ class HomeCluster:
     def _install_apps(self) -> None:
         self.cluster.create_namespace(NAMESPACE)
         add_local_volume(self.cluster, KEPT, NAMESPACE)
-        self.daemon_sets = {name: DaemonSet(self.cluster, name, NAMESPACE) for name in DAEMON_SETS}
+        agent = [{"name": "c", "image": "v1", "resources": {"requests": {"cpu": "100m"}}}]
+        self.daemon_sets = {name: DaemonSet(self.cluster, name, NAMESPACE, containers=agent) for name in DAEMON_SETS}
         for app in self.workload.apps:
             if app.claim:
                 self._add_longhorn_volume(app.claim)
