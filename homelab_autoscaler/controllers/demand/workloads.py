@@ -77,6 +77,8 @@ class Workloads:
                 old, now = self._watches.get(kind), self._clock.monotonic()
                 delay = _UNAVAILABLE_RETRY_SECONDS if old and old.is_unavailable else self._retry_seconds
                 if old is None or (old.watch.error and now - old.started_at >= delay):
+                    if old is not None:
+                        old.watch.discard()
                     watch = self._cache.start_watch(kind, None, self.notify, transform=_TRANSFORMS.get(kind))
                     # An error after a long time is routine, for example an expired resourceVersion.
                     is_repeated = old is not None and (old.is_unavailable or now - old.started_at < 3 * delay)
@@ -88,7 +90,7 @@ class Workloads:
         with self._lock:
             self._users.discard(user)
             while self._watches and not self._users:
-                self._watches.popitem()[1].watch.stop()
+                self._watches.popitem()[1].watch.discard()
 
     def find_failure(self) -> tuple[type[KubeObject], Exception] | None:
         """Return a kind that cannot be watched and the error, or None."""
@@ -103,14 +105,15 @@ class Workloads:
         watches = self._usable_watches()
         if not watches or not all(watch.is_current for watch in watches.values()):
             return None
-        return ClusterView(
-            {kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in {*VIEW_KINDS, *watches}}
-        )
+        objects = {kind: (watches.get(kind) or self._cache.lister(kind)).list() for kind in {*VIEW_KINDS, *watches}}
+        # A watch that has just been discarded may have returned only some of its objects.
+        return ClusterView(objects) if all(watch.is_current for watch in watches.values()) else None
 
     def drivers_on(self, node_name: str) -> frozenset[str] | None:
         """Return the DRA drivers that publish devices of a node, or None if the ResourceSlices are not known."""
         entry = self._watches.get(SliceSummary)
-        return drivers_on(node_name, entry.watch.list()) if entry and entry.watch.is_current else None
+        slices = entry.watch.list() if entry and entry.watch.is_current else None
+        return drivers_on(node_name, slices) if entry and slices is not None and entry.watch.is_current else None
 
     def _usable_watches(self) -> dict[type[KubeObject], DynamicWatch[Any]]:
         with self._lock:

@@ -77,12 +77,18 @@ class DynamicWatch(Generic[T]):
         return self.informer.has_synced() and not self._stop.is_set()
 
     def list(self) -> list[T]:
-        """Return the cached objects. The result is only meaningful while `is_current` is true."""
+        """Return the cached objects. The result is only meaningful if `is_current` is true before and after."""
         return self.informer.store.list()
 
     def stop(self) -> None:
         """End the watch. Safe to call more than once."""
         self._stop.set()
+
+    def discard(self) -> None:
+        """End the watch and free its objects now. Otherwise reference cycles keep them until a garbage collection."""
+        self.stop()
+        for key in self.informer.store.keys():  # noqa: SIM118 - not a dict
+            self.informer.store.drop(key)
 
     def _handle_event(self, event: Event[T]) -> None:
         self._on_change(event.new if isinstance(event, UpdateEvent) else event.object)

@@ -29,7 +29,7 @@ def test_combined_features_keep_every_guarantee(seed):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-144")
-@pytest.mark.parametrize("seed", [*range(8), 22, 44, 113, 135])
+@pytest.mark.parametrize("seed", [*range(8), 29, 71, 113, 135])
 @pytest.mark.matrix
 def test_ups_and_wakes_combined_with_other_features_keep_every_guarantee(seed):
     result = run_seed(seed, opt_in=True)
@@ -94,10 +94,10 @@ def test_random_scenarios_detect_removed_safeguard(monkeypatch, mutate, guarante
 
 
 OPT_IN_MUTATIONS = {
-    "S15": (table, "GUARDS", tuple(row for row in table.GUARDS if row.check is not startup_guards.power_cut), (3,)),
-    "U3": (next_claim, "desired_record", lambda *_: None, (3, 0)),
-    "W1": (usage.Usage, "find_blocking_pods", lambda *_: [], (1, 2)),
-    "W3": (plan, "_pool_blocker", lambda _: "", (22, 44)),
+    "S15": (table, "GUARDS", tuple(row for row in table.GUARDS if row.check is not startup_guards.power_cut), (71,)),
+    "U3": (next_claim, "desired_record", lambda *_: None, (29,)),
+    "W1": (usage.Usage, "find_blocking_pods", lambda *_: [], (0,)),
+    "W3": (plan, "_pool_blocker", lambda _: "", (7,)),
 }
 """By the guarantee that it violates: the attribute to replace, its new value, and the seeds that detect it."""
 

@@ -197,6 +197,10 @@ class FakeWatch(FakeInformer):
         del timeout
         return not self.stopped
 
+    def discard(self) -> None:
+        self.stop()
+        self.objects.clear()
+
     def stop(self) -> None:
         self.stopped = True
 

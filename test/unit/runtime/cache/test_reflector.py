@@ -139,12 +139,15 @@ def test_first_list_accepts_any_version_and_the_watch_resumes_from_it(world):
     assert w.sink.calls == ["list@11", "put n2"]
 
 
-def test_dynamic_watch_lists_in_pages_with_a_consistent_read():
+def test_dynamic_watch_lists_in_pages_with_a_consistent_read_and_frees_its_objects():
     source, stop = FakeSource(CoreNode.resource), StopSignal()
     watch = DynamicWatch(CoreNode, source, FakeClock(), options=None, stop=stop, on_change=lambda _: stop.set())
     source.add(node("n1"))
     watch.informer.run(stop)
     assert (source.list_versions, source.list_limits) == ([""], [PAGE_SIZE])
+    assert len(watch.list()) == 1
+    watch.discard()
+    assert watch.list() == []
 
 
 @pytest.mark.parametrize("streaming", [False, True])
