@@ -167,7 +167,8 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     home.publish(other_cluster, json.dumps({"device": {"name": "other"}}), retain=True)
     bridge = start_bridge()
     home.until(lambda: home.state(POOL) and home.devices().keys() == {*names, lab.machine, POOL, "other"})
-    assert home.entities("a.b") == {"status", "reason", "power", "energy", "keep-on", "last_command"}
+    controls = {"keep-on", "keep-off", "keep_off_hours", "last_command"}
+    assert home.entities("a.b") == {"status", "reason", "power", "energy", *controls}
     assert "reclaim" in home.entities(lab.machine)
 
     client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))
