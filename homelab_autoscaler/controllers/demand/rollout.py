@@ -66,25 +66,25 @@ class RolloutReconciler:
         if wait := self._throttle.begin():
             return Result(requeue_after=wait)
         kept = [slot for slot in deps.cached.slots.list() if self.keeps_node(slot)]
+        delays: list[float] = []
+        for slot in deps.cached.slots.list():
+            if _has_record(slot) and not self.keeps_node(slot):  # The record would become outdated.
+                delays += self._store(slot, None)
         if not kept:
             self._workloads.stop(_NAME)
-            return Result()
-        self._workloads.start(_NAME)
+            return Result(requeue_after=min(delays)) if delays else Result()
+        self._workloads.start(_NAME, with_devices=False)
         if (view := self._workloads.view()) is None:
             return self._wait_for_view(kept)
         now = deps.clock.now()
         plan = RolloutPlanner(view, deps.options.wake_trigger, deps.settings, now).plan()
         self._throttle.end()
-        delays = [deps.settings.idle_resync, *((at - now).total_seconds() for at in plan.recheck_times)]
+        delays += ((at - now).total_seconds() for at in plan.recheck_times)
         for slot, record in plan.records:
-            try:
-                self._store(slot, record)
-            except ApiError as error:  # The other machines must not wait for this one.
-                log.info("could not store rollouts", slot=slot.name, error=str(error))
-                delays.append(deps.settings.retry_interval if error.refused else deps.settings.requeue_delay)
+            delays += self._store(slot, record)
         if not self._report(plan.waits):
             delays.append(deps.settings.requeue_delay)
-        return Result(requeue_after=min(delays))
+        return Result(requeue_after=min([deps.settings.idle_resync, *delays]))
 
     def _wait_for_view(self, kept: Iterable[Node]) -> Result:
         deps = self._deps
@@ -98,13 +98,21 @@ class RolloutReconciler:
             )
         return Result(requeue_after=deps.settings.retry_interval)
 
-    def _store(self, slot: Node, record: RolloutRecord) -> None:
-        if self._deps.options.dry_run:
-            old, self._predicted[slot.uid] = self._predicted.get(slot.uid, RolloutRecord()), record
-            if old.active.keys() != record.active.keys():
+    def _store(self, slot: Node, record: RolloutRecord | None) -> list[float]:
+        """Write or remove the record. Return the delay of a retry, if any, so that other slots do not wait."""
+        deps = self._deps
+        if deps.options.dry_run:
+            old, new = self._predicted.get(slot.uid, RolloutRecord()), record or RolloutRecord()
+            self._predicted[slot.uid] = new
+            if old.active.keys() != new.active.keys():
                 self._enqueue_slot(Request(slot.namespace, slot.name))
         elif changes := RolloutRecord.changes(slot, record):
-            patch_metadata(self._deps.client, slot, {"annotations": changes})
+            try:
+                patch_metadata(deps.client, slot, {"annotations": changes})
+            except ApiError as error:
+                log.info("could not store rollouts", slot=slot.name, error=str(error))
+                return [deps.settings.retry_interval if error.refused else deps.settings.requeue_delay]
+        return []
 
     def _report(self, waits: Iterable[Wait]) -> bool:
         """Record an event on the DaemonSet and the pod of each new wait. Return False if some waits are left."""
@@ -124,6 +132,10 @@ class RolloutReconciler:
         return len(new) <= _MAX_REPORTS_PER_PLAN
 
 
+def _has_record(slot: Node) -> bool:
+    return RolloutRecord.annotation in slot.metadata.annotations
+
+
 def setup(
     manager: Manager,
     deps: ControllerDependencies,
@@ -134,7 +146,9 @@ def setup(
     """Register the rollout controller. It reconciles nothing until a slot keeps its Node."""
 
     def requests(obj: KubeObject) -> list[Request]:
-        may_start = isinstance(obj, Group) or (isinstance(obj, Node) and reconciler.keeps_node(obj))
+        may_start = isinstance(obj, Group) or (
+            isinstance(obj, Node) and (_has_record(obj) or reconciler.keeps_node(obj))
+        )
         return [_REQUEST] if may_start or workloads.is_used_by(_NAME) else []
 
     def on_workload_change(obj: KubeObject | None) -> None:

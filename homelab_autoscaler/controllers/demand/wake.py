@@ -113,7 +113,7 @@ class WakeReconciler:
             self._predict(WakePlan())
             self._write_status(None, None)
             return Result()
-        self._workloads.start(_NAME)
+        self._workloads.start(_NAME, with_devices=True)
         view = self._workloads.view()
         if view is None:
             return self._wait_for_view()

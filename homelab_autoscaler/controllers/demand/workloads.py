@@ -13,7 +13,7 @@ from homelab_autoscaler.lifecycle.shutdown.eviction import unfinished_pods_selec
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from homelab_api.meta import KubeObject
     from homelab_autoscaler.runtime import Manager
@@ -53,7 +53,7 @@ class Workloads:
         self._retry_seconds = retry_seconds
         self._lock = threading.Lock()
         self._watches: dict[type[KubeObject], _Watch] = {}
-        self._users: set[str] = set()
+        self._users: dict[str, Sequence[type[KubeObject]]] = {}
         self._subscribers: list[Callable[[KubeObject | None], None]] = []
 
     def subscribe(self, on_change: Callable[[KubeObject | None], None]) -> None:
@@ -69,11 +69,11 @@ class Workloads:
         """Return whether the controller with this name has started the watches."""
         return user in self._users
 
-    def start(self, user: str) -> None:
-        """Start the watches that are not running, unless one has only just failed."""
+    def start(self, user: str, *, with_devices: bool) -> None:
+        """Start the watches that are not running, unless one has only just failed. `with_devices` adds DRA."""
         with self._lock:
-            self._users.add(user)
-            for kind in (*DEVICE_KINDS, *WORKLOAD_KINDS):
+            self._users[user] = (*DEVICE_KINDS, *WORKLOAD_KINDS) if with_devices else WORKLOAD_KINDS
+            for kind in self._users[user]:
                 old, now = self._watches.get(kind), self._clock.monotonic()
                 delay = _UNAVAILABLE_RETRY_SECONDS if old and old.is_unavailable else self._retry_seconds
                 if old is None or (old.watch.error and now - old.started_at >= delay):
@@ -86,11 +86,11 @@ class Workloads:
                     self._watches[kind] = _Watch(watch, now, earlier_error, kind in DEVICE_KINDS)
 
     def stop(self, user: str) -> None:
-        """Stop all watches and drop their objects, unless another controller uses them."""
+        """Stop the watches that no other controller uses, and drop their objects."""
         with self._lock:
-            self._users.discard(user)
-            while self._watches and not self._users:
-                self._watches.popitem()[1].watch.discard()
+            self._users.pop(user, None)
+            for kind in set(self._watches).difference(*self._users.values()):
+                self._watches.pop(kind).watch.discard()
 
     def find_failure(self) -> tuple[type[KubeObject], Exception] | None:
         """Return a kind that cannot be watched and the error, or None."""

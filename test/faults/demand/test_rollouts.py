@@ -323,6 +323,10 @@ def test_pool_without_the_feature_reports_the_wait_and_a_lost_record_is_rebuilt(
     cluster.apply_group(**ON_DEMAND)
     cluster.run(5)
     assert len(RolloutRecord.read(cluster.slot()).active) == 2
+    cluster.apply_group(nodeObjects="Delete", wakeOnDemand=None)
+    cluster.run(300)
+    assert (RolloutRecord.read(cluster.slot()), cluster.power()) == (None, "off")
+    assert all(watch.stopped for watch in cluster.operator.cache.watches)
 
 
 @pytest.mark.exhaustive

@@ -160,7 +160,7 @@ FULL_OBJECTS = [
             ),
             drain=Drain(timeout=timedelta(seconds=90.5), on_timeout=OnDrainTimeout.FORCE),
             adopt_running_machines=True,
-            wake_for_rollouts=False,
+            wake_for_rollouts=True,
             node_objects="Keep",
             manual_power_on={"keepFor": "2h"},
             wake_on_demand={

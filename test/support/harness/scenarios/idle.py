@@ -10,6 +10,7 @@ from homelab_api.core import Pod
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.v2alpha1 import Call, ClaimCondition, Group
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
     from virtual.runner import VirtualPool
@@ -49,6 +50,8 @@ def idle_release_given_up(pool: VirtualPool, machine: str) -> None:
     _enable_wake_on_demand(pool, machine)
     pool.until("the successor is ready", lambda: any(claim.status.stray_pod for claim in pool.claims()))
     pool.until("the node is uncordoned", lambda: not pool.node(f"node-{machine}").spec.unschedulable)
+    # Otherwise this timer would end in only some runs.
+    pool.until("the wait for devices has ended", lambda: not RememberedNode.read(pool.slot(machine)).waiting_since)
     pool.settle()
 
 
