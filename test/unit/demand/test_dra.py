@@ -40,7 +40,7 @@ OTHER = 'device.attributes["x.io"].type == "gpu"'
         ("(" * 2000 + A + ")" * 2000, None),
         ("", None),
     ],
-    ids=lambda value: str(value)[:40],
+    ids=lambda value: str(sorted(value) if isinstance(value, set) else value)[:40],
 )
 def test_selector_names_drivers_only_if_no_other_driver_can_match(expression, drivers):
     assert selected_drivers(expression) == drivers
