@@ -164,6 +164,7 @@ class TwoClusters:
 
     def wait_for_node_and_run_pod(self):
         self.until("the node is tainted", lambda: TAINT in objects.spec(self.workload.get(NODE)).get("taints", ()))
+        self.until("the status names the node", lambda: objects.status(self.management.get(SCHEDULE)).get("nodeRef"))
         pod = {"metadata": {"name": "work"}, "spec": {"nodeName": NAME, "containers": [{"name": "c", "image": "app"}]}}
         self.workload.create(PODS, pod)
         self.until("the pod runs", lambda: objects.status(self.workload.get(f"{PODS}/work"))["phase"] == "Running")
