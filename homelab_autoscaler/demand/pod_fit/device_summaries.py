@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self, final
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, final
 
 from homelab_api.core.devices import DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice
 from homelab_api.partial import from_stored_json
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.core.devices import DeviceSelector, ResourceClaimSpec
-    from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
+    from homelab_api.meta import JsonObject, KubeObject
 
 
 class DeviceOption(NamedTuple):
@@ -28,16 +28,12 @@ class DeviceOption(NamedTuple):
 class SliceSummary(Summary):
     """A ResourceSlice. `driver` is "" if it has no devices. `shared_with` is for devices that are not on one node."""
 
-    resource: ClassVar[ResourceInfo] = ResourceSlice.resource
+    manifest = ResourceSlice
+    resource = manifest.resource
 
     driver: str = ""
     node_name: str = ""
     shared_with: tuple[Term, ...] = ()
-
-    @classmethod
-    def manifest_model(cls) -> type[KubeObject]:
-        """Return the model of the JSON that `from_json` reads."""
-        return ResourceSlice
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
@@ -57,14 +53,10 @@ class SliceSummary(Summary):
 class DeviceClassSummary(Summary):
     """A DeviceClass. A selector that cannot be read allows every driver."""
 
-    resource: ClassVar[ResourceInfo] = DeviceClass.resource
+    manifest = DeviceClass
+    resource = manifest.resource
 
     drivers: Drivers = None
-
-    @classmethod
-    def manifest_model(cls) -> type[KubeObject]:
-        """Return the model of the JSON that `from_json` reads."""
-        return DeviceClass
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
@@ -89,12 +81,8 @@ class DeviceRequests(Summary):
 class ResourceClaimSummary(DeviceRequests):
     """A ResourceClaim."""
 
-    resource: ClassVar[ResourceInfo] = ResourceClaim.resource
-
-    @classmethod
-    def manifest_model(cls) -> type[KubeObject]:
-        """Return the model of the JSON that `from_json` reads."""
-        return ResourceClaim
+    manifest = ResourceClaim
+    resource = manifest.resource
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
@@ -112,12 +100,8 @@ class ResourceClaimSummary(DeviceRequests):
 class ClaimTemplateSummary(DeviceRequests):
     """A ResourceClaimTemplate."""
 
-    resource: ClassVar[ResourceInfo] = ResourceClaimTemplate.resource
-
-    @classmethod
-    def manifest_model(cls) -> type[KubeObject]:
-        """Return the model of the JSON that `from_json` reads."""
-        return ResourceClaimTemplate
+    manifest = ResourceClaimTemplate
+    resource = manifest.resource
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:

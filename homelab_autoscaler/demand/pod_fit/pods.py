@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self, final
 from homelab_api import names
 from homelab_api.core.pod import pvc_names
 from homelab_api.core.scheduling import DaemonSetManifest, PodManifest, SchedulingSpec, SchedulingStatus
-from homelab_api.meta import KubeObject, ObjectMeta, OwnerReference, ResourceInfo, abbreviate
+from homelab_api.meta import KubeObject, ObjectMeta, OwnerReference, abbreviate
 from homelab_api.partial import from_stored_json
 from homelab_autoscaler.demand.pod_fit.needs import Needs, read_needs
 from homelab_autoscaler.runtime.client.decoding import trim_to_model
@@ -104,28 +104,30 @@ class DaemonSetState(NamedTuple):
 
 
 class Summary(KubeObject):
-    """The base class of summaries."""
+    """A small, read-only form of an object of the kind `manifest`."""
 
     read_limit: ClassVar[int] = 64 * 1024
     expendable_fields: ClassVar[tuple[str, ...]] = ("metadata.annotations", "metadata.ownerReferences")
-
-
-class _Summary(Summary):
-    needs: Needs = Needs()
-
-
-@final
-class PodSummary(_Summary):
-    """A Pod. Its metadata has all labels, but only the controlling owner and the annotations that the operator uses."""
-
-    resource: ClassVar[ResourceInfo] = PodManifest.resource
-
-    state: PodState = PodState()
+    manifest: ClassVar[type[KubeObject]]
 
     @classmethod
     def manifest_model(cls) -> type[KubeObject]:
         """Return the model of the JSON that `from_json` reads."""
-        return PodManifest
+        return cls.manifest
+
+
+class _WithNeeds(Summary):
+    needs: Needs = Needs()
+
+
+@final
+class PodSummary(_WithNeeds):
+    """A Pod. Its metadata has all labels, but only the controlling owner and the annotations that the operator uses."""
+
+    manifest = PodManifest
+    resource = manifest.resource
+
+    state: PodState = PodState()
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
@@ -167,17 +169,13 @@ class PodSummary(_Summary):
 
 
 @final
-class DaemonSetSummary(_Summary):
+class DaemonSetSummary(_WithNeeds):
     """A DaemonSet. `needs` describes each of its pods."""
 
-    resource: ClassVar[ResourceInfo] = DaemonSetManifest.resource
+    manifest = DaemonSetManifest
+    resource = manifest.resource
 
     state: DaemonSetState = DaemonSetState()
-
-    @classmethod
-    def manifest_model(cls) -> type[KubeObject]:
-        """Return the model of the JSON that `from_json` reads."""
-        return DaemonSetManifest
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
