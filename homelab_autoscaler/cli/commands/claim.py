@@ -52,12 +52,14 @@ if TYPE_CHECKING:
     from homelab_autoscaler.cli.cluster import Cluster
     from homelab_autoscaler.views.machine import MachineObjects
 
+MachinesArgument = Annotated[
+    list[str] | None,
+    typer.Argument(metavar="[MACHINE]...", help="Names of the machines.", autocompletion=complete_machines),
+]
+
 
 def claim(
-    machines: Annotated[
-        list[str] | None,
-        typer.Argument(metavar="[MACHINE]...", help="Names of the machines.", autocompletion=complete_machines),
-    ] = None,
+    machines: MachinesArgument = None,
     *,
     pool: Annotated[
         str | None,
@@ -302,10 +304,7 @@ unclaim_app = single_command_app(unclaim)
 
 
 def keep_off(
-    machines: Annotated[
-        list[str] | None,
-        typer.Argument(metavar="[MACHINE]...", help="Names of the machines.", autocompletion=complete_machines),
-    ] = None,
+    machines: MachinesArgument = None,
     *,
     pool: Annotated[
         str | None,
