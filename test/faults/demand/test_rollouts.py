@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE, run_sync
-from virtual.daemon_sets import OFF_THE_HOST, DaemonSet
+from virtual.daemon_sets import DaemonSet
 from virtual.dry_run import predict
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
@@ -173,7 +173,10 @@ def test_version_that_never_becomes_ready_keeps_the_machine_on_once_for_15_minut
     assert sources(cluster) == []
     cluster.run(3600)
     assert cluster.commands() == CYCLE * 2
-    assert "only once for each change" in warnings(cluster)[-1] or not can_watch
+    if can_watch:
+        assert "only once for each change" in warnings(cluster)[-1]
+    else:
+        assert "WakeOnDemandNotReady" in cluster.reasons("m")
 
 
 @pytest.mark.exhaustive
@@ -418,7 +421,7 @@ def test_ignored_pod_that_is_bound_to_the_node_wakes_nothing(cluster):
 def test_malformed_daemon_set_does_not_delay_another_rollout(cluster):
     agent = sleeping_pool(cluster)
     huge = [{"key": f"example.org/key-{number}", "operator": "Exists"} for number in range(5000)]
-    DaemonSet(cluster, "huge", tolerations=huge, affinity=OFF_THE_HOST, nodeSelector={"no": "node"})
+    DaemonSet(cluster, "huge", tolerations=huge, nodeSelector={"no": "node"})
     cluster.run(10)
     assert boots(cluster) == 0
     agent.patch({"metadata": {"annotations": {"example.org/notes": "x" * 200_000}}})
