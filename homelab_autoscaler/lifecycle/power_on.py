@@ -15,9 +15,13 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, STARTUP_FAILURES, end_reason
+from homelab_autoscaler.lifecycle import missing_kubelet
+from homelab_autoscaler.lifecycle.intent import IntentInput, expiry_intent
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
+from homelab_autoscaler.lifecycle.shutdown.mass_failure import heartbeat_lost_at
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.annotation_values import MAX_TEXT_LENGTH
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
@@ -47,18 +51,19 @@ def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
     if record.startup_claim_uid and _startup_was_cancelled(snapshot, record):
         record = replace(record, state=PowerOnState.OFF, startup_claim_uid="")
     was_off = record.is_off or _startup_has_sent_nothing(snapshot, record)
-    if (was_off and has_come_on(snapshot, record)) or _has_booted_after_failed_shutdown(snapshot, record):
+    if (was_off and has_come_on(snapshot, record)) or _has_booted_after_claim(snapshot, record):
         record = manual_record(snapshot, record, settings)
     elif record.is_off and serving_claim_uid and snapshot.is_kubelet_running:
         record = _operator_record(snapshot, record)  # The machine ignored its shutdown, and a new claim uses it.
-    elif not record.is_off and _counts_as_off(snapshot, record):
+    elif not record.is_off and _counts_as_off(snapshot, record, settings):
         state = PowerOnState.OFF if record.is_manual else PowerOnState.LOST
         record = PowerOnRecord(state, _now(snapshot))
 
+    if record.is_manual and _is_power_off_requested(snapshot, record):
+        record = _operator_record(snapshot, record)
     if not record.is_manual:
-        return record
-    if _is_power_off_requested(snapshot, record):
-        return _operator_record(snapshot, record)
+        may_be_on = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST}
+        return replace(record, had_owner=may_be_on and snapshot.has_owner)
     # BY_OWNER never changes back, because `killIfCommands` disappears together with a deleted schedule.
     state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else record.state
     return replace(record, state=state, claim_uid=serving_claim_uid)
@@ -114,9 +119,9 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
     if may_be_on and not record.is_off:
         return record  # A power-on command does not change who powered a running machine on.
     # If a machine without an owner is found on, the operator's own earlier boot is hung and needs a power-off.
-    may_be_hung = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST} and not snapshot.is_reclaimable
+    may_be_hung = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST} and not snapshot.has_owner
     record = PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), startup_claim_uid="" if may_be_hung else claim_uid)
-    return with_current_boot(record, snapshot.node)
+    return with_current_boot(replace(record, had_owner=snapshot.is_reclaimable), snapshot.node)
 
 
 def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRecord:
@@ -140,6 +145,7 @@ def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, 
         claim_uid="",
         startup_claim_uid="",
         node_lease_renewed_at=lease_renewed_at,
+        had_owner=False,
     )
 
 
@@ -159,26 +165,62 @@ def _startup_has_sent_nothing(snapshot: SlotSnapshot, record: PowerOnRecord) -> 
     return claim is not None and claim.status.power_requested_at is None and startup_job(snapshot, record) is None
 
 
-def _has_booted_after_failed_shutdown(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
-    """Return whether a machine with an owner has a new boot. A Job can fail although its command took effect."""
+def _has_booted_after_claim(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    """Return whether the machine has a new boot although its claim no longer requests it."""
     claim, node, shutdown = snapshot.owning_claim, snapshot.node, snapshot.shutdown_record
-    if record.state is not PowerOnState.BY_OPERATOR or not snapshot.is_reclaimable or node is None or claim is None:
+    if record.state is not PowerOnState.BY_OPERATOR or node is None or claim is None or claim.wants_machine:
         return False
-    if claim.wants_machine or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
+    if not claim.status.shutdown_job_name:
+        return record.claim_uid == claim.uid and has_come_on(snapshot, record)
+    # A Job can fail although its command took effect.
+    if not snapshot.is_reclaimable or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
         return False
     return record.previous_boot_id not in {"", _boot(node)} and has_come_on(snapshot, record)
 
 
-def _counts_as_off(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+def _counts_as_off(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
     """Return whether the heartbeat has stopped, and no operation is left that would record its own result."""
     inputs, claim = snapshot.decision_input(), snapshot.owning_claim
     if inputs.unrecorded_operation is not None:
         return False
     if claim is None:
         return inputs.off_confirmed and not inputs.shutdown_pending
-    # The shutdown after a claim can be delayed, for example by a freeze. The owner may power on in the meantime.
-    has_served = not claim.wants_machine and claim.status.ready_at is not None
-    return has_served and snapshot.is_reclaimable and not record.is_manual and snapshot.heartbeat_lost is True
+    if record.is_manual:
+        return False
+    if not claim.wants_machine:
+        return missing_kubelet.is_overdue(snapshot, settings)
+    deadline = reboot_deadline(snapshot, settings)
+    return deadline is not None and snapshot.now >= deadline
+
+
+def reboot_deadline(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+    """Return when a claimed machine's missing heartbeat stops counting as a reboot, or None if that does not matter.
+
+    The claim normally fails at that time, but a freeze or a suspected mass failure postpones the failure.
+    """
+    claim = snapshot.owning_claim
+    if claim is None or not snapshot.heartbeat_lost or not _keeps_manual_power_on(snapshot):
+        return None
+    lost_at = heartbeat_lost_at(claim)
+    return lost_at + boot_window(claim, snapshot.slot, settings) if lost_at else None
+
+
+def with_boot_during_claim(inputs: IntentInput, record: PowerOnRecord) -> PowerOnRecord:
+    """Return the record with the current boot of a machine that the operator powered on for a ready claim.
+
+    A new boot is a reboot while the claim is needed. If its release is only postponed, it is a manual power-on.
+    """
+    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    if record.state is not PowerOnState.BY_OPERATOR or not detects_wake(snapshot):
+        return record
+    if claim is None or not claim.wants_machine or claim.status.ready_at is None:
+        return record
+    if record.claim_uid == claim.uid and has_come_on(snapshot, record):
+        intents = (expiry_intent(snapshot, claim), *inputs.intents())
+        releases = (intent.release if snapshot.freeze else intent.due_release for intent in intents)
+        if inputs.operator.schedule_objection(snapshot, claim) or any(releases):
+            return manual_record(snapshot, record, inputs.settings)
+    return with_current_boot(replace(record, claim_uid=claim.uid), snapshot.node)
 
 
 def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
@@ -251,8 +293,12 @@ def keep_for(snapshot: SlotSnapshot) -> timedelta | None:
 
 
 def detects_wake(snapshot: SlotSnapshot) -> bool:
-    """Return whether a wake from suspend would keep the machine on, so that it is worth reading its Lease."""
-    return snapshot.power is PowerState.ON and (snapshot.is_reclaimable or keep_for(snapshot) is not None)
+    """Return whether the node is Ready, and a manual power-on or wake would keep the machine on."""
+    return snapshot.power is PowerState.ON and _keeps_manual_power_on(snapshot)
+
+
+def _keeps_manual_power_on(snapshot: SlotSnapshot) -> bool:
+    return snapshot.is_reclaimable or keep_for(snapshot) is not None
 
 
 def kept_on_until(snapshot: SlotSnapshot, record: PowerOnRecord) -> datetime | None:

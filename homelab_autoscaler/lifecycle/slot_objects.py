@@ -134,7 +134,9 @@ class SlotObjects:
 
     def must_postpone_release(self, claim: NodeClaim) -> bool:
         """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""
-        is_frozen = self.freeze is not None and claim.committed
+        # An owner's machine without a kubelet gets no shutdown. A postponed release could hit its next power-on.
+        leads_to_shutdown = claim.committed and not (self.has_owner and claim.status.ready_at and self.heartbeat_lost)
+        is_frozen = self.freeze is not None and leads_to_shutdown
         return claim.wants_machine and (is_frozen or bool(claim.spec.unsupported_reason))
 
     # The Node and its kubelet
@@ -237,6 +239,12 @@ class SlotObjects:
     def is_recorded_as_owners(self) -> bool:
         """Whether the slot records that the machine is on for its owner."""
         return self.power_on_record is not None and self.power_on_record.state is PowerOnState.BY_OWNER
+
+    @property
+    def has_owner(self) -> bool:
+        """Whether the machine is reclaimable, or was when it was powered on or lost its kubelet."""
+        had_owner = self.power_on_record is not None and self.power_on_record.had_owner
+        return self.is_reclaimable or self.is_recorded_as_owners or (had_owner and self.power is PowerState.OFF)
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
         """Return whether the slot records that the Node was emptied for this reclaim."""

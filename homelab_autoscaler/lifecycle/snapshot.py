@@ -23,7 +23,7 @@ from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, PowerState
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
-from homelab_autoscaler.lifecycle.slot_objects import SlotObjects, is_deleted_automatically
+from homelab_autoscaler.lifecycle.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
@@ -87,11 +87,10 @@ class SlotSnapshot(SlotObjects):
 
         A machine that was ready and then lost its heartbeat normally counts as off and needs no shutdown. However, it
         may only be hung or cut off from the network. A claim that is being deleted therefore gets one shutdown attempt
-        first, which is harmless for a machine that is already off. A machine that stays on for its owner gets none.
+        first, which is harmless for a machine that is already off.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        needs_attempt = claim.deleting and not (self.is_recorded_as_owners and is_deleted_automatically(claim))
-        stopped_counts_as_off = heartbeat_stopped and (not needs_attempt or self._shutdown_was_attempted(claim))
+        stopped_counts_as_off = heartbeat_stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
         return needs_shutdown(
             claim, self.jobs, appears_off=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
         )

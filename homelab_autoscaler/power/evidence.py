@@ -138,6 +138,7 @@ class Evidence:
         context: Provides the clock, and receives the verdict on the meters.
         verified_meters: The IDs of the meters that earlier Jobs have verified.
         machine_ports: The hosts and TCP ports at which the machine's operating system accepts connections.
+        keep_relay_on: Whether a low draw is no reason for a power cycle, because the machine may be asleep.
     """
 
     def __init__(
@@ -145,7 +146,10 @@ class Evidence:
         context: DriverContext,
         verified_meters: Collection[str] = (),
         machine_ports: Collection[tuple[str, int]] = (),
+        *,
+        keep_relay_on: bool = False,
     ) -> None:
+        self.keep_relay_on = keep_relay_on
         self._clock = context.clock
         self._verdict = context.meter_verdict
         self._verified_meters = verified_meters

@@ -91,6 +91,12 @@ class RelaySwitcher(PowerSwitcher):
                 self._read_meter_and_raise_if_running()
                 if self._evidence.machine_answers():
                     return "the machine is already on and responds"
+                if self._evidence.keep_relay_on:
+                    self.confirmed = False
+                    return (
+                        "the relay stays on, because the machine's owner may have suspended it. Press its power "
+                        "button. If it is shut down, you can turn its outlet off instead"
+                    )
                 self._switch(self._driver.power_off, DeviceState.OFF)
             except MachineRunningError:
                 meter = self._evidence.meter(policy)

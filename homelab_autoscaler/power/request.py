@@ -113,6 +113,7 @@ class PowerRequest:
         debug: Whether a query writes a transcript to the pod's log.
         verified_meters: The `meter_id` of each meter that has measured the running machine in an earlier Job.
         machine_ports: For a startup, the `machine_port` of each shutdown step.
+        keep_relay_on: For a startup, whether a relay that is already on must not be turned off and on again.
     """
 
     action: PowerAction
@@ -121,6 +122,7 @@ class PowerRequest:
     debug: bool = False
     verified_meters: tuple[str, ...] = ()
     machine_ports: tuple[tuple[str, int], ...] = ()
+    keep_relay_on: bool = False
 
     def to_json(self) -> str:
         """Serialize the request as one line of JSON. Equal requests produce equal text."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from homelab_api import names
-from homelab_autoscaler.slot.record import Count, Record, Text, Time
+from homelab_autoscaler.slot.record import Count, Flag, Record, Text, Time
 
 
 class PowerOnState(StrEnum):
@@ -44,17 +44,19 @@ class PowerOnRecord(Record):
     since: Time | None = None
     """When the operator noticed that state. Absent if the machine was running before its slot existed."""
     claim_uid: Text = ""
-    """The claim that uses a manually powered-on machine. It reveals a force-deleted claim."""
+    """The claim that uses the running machine. It reveals a force-deleted claim."""
     startup_claim_uid: Text = ""
     """The claim whose startup Job may still report that the machine was already on."""
     previous_boot_id: Text = ""
-    """`<node UID>/<boot ID>` before the operator's last power command. Another value shows a new boot."""
+    """`<node UID>/<boot ID>` before the last power command, or during that claim. Another value shows a new boot."""
     previous_ready_change_at: Text = ""
-    """The time of the node's Ready condition before that command. Another value shows a wake from sleep."""
+    """The time of the node's Ready condition at the same point. Another value shows a wake from sleep."""
     node_lease_renewed_at: Text = ""
     """The kubelet's last heartbeat when the power device confirmed the power-off. Another value shows that it runs."""
     immediate_restarts: Count = 0
     """After how many shutdowns in a row the machine came straight back on."""
+    had_owner: Flag = False
+    """The machine had an owner while it was on. `killIfCommands` disappears together with a deleted schedule."""
 
     @property
     def is_manual(self) -> bool:

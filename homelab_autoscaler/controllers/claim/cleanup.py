@@ -32,7 +32,7 @@ from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
-from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle import missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.outdated import is_outdated
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -67,6 +67,10 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     was_off = can_finalize_claim(snapshot.decision_input()) or power_on.has_outlived_claim(snapshot, deps.settings)
     if not has_running_job and was_off:
         _complete(deps, claim, end_reason(claim))
+        return None
+    if not has_running_job and missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
+        _report_missing_kubelet(deps, snapshot)
+        _complete(deps, claim, end_reason(claim), missing_kubelet.MESSAGE, power_unknown=True)
         return None
     if not has_running_job and _should_give_up_shutdown(deps.settings, snapshot, claim):
         warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
@@ -209,7 +213,12 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     confirmed_off = (
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
-    if not confirmed_off and not left_to_owner:
+    is_gone = claim.status.reason is Reason.MACHINE_GONE and not claim.status.shutdown_job_name
+    if (is_gone or snapshot.claim_needs_shutdown(claim)) and missing_kubelet.should_drop_shutdown(
+        snapshot, deps.settings
+    ):
+        _report_missing_kubelet(deps, snapshot)
+    elif not confirmed_off and not left_to_owner:
         if not _should_give_up_shutdown(deps.settings, snapshot, claim):
             return requeue_at
         _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
@@ -242,6 +251,11 @@ def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot
     if snapshot.power is PowerState.OFF and snapshot.claim_needs_shutdown(claim):
         _report_power_unknown(deps, snapshot, "the machine was reclaimed before its shutdown was confirmed")
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
+
+
+def _report_missing_kubelet(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+    condition = new_condition(SlotCondition.POWER_UNKNOWN, True, missing_kubelet.REASON, missing_kubelet.MESSAGE)
+    deps.slot_status.set_conditions(snapshot.slot, condition)
 
 
 def _report_power_unknown(deps: ControllerDependencies, snapshot: SlotSnapshot, detail: str) -> None:

@@ -210,7 +210,9 @@ def _handle_blocked(
         return result | _report_deferred(deps, snapshot, blocked.message)  # Only the lock's holder may undo work.
 
     if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
-        if blocked.effect is Effect.CANCEL and has_drain_changes(snapshot.node):
+        if blocked.effect is Effect.CANCEL and (
+            has_drain_changes(snapshot.node) or snapshot.shutdown_record.in_progress
+        ):
             rollback.abort(deps, snapshot, blocked.message)
     elif ctx.job is None and found_machine_running(snapshot):
         deps.locks.clear_stale(snapshot.slot)  # The claim took the lock for its readiness gate, and now has to wait.

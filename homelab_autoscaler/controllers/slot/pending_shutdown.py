@@ -15,6 +15,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.lifecycle import missing_kubelet
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_on_demand_taint, has_powered_off_taint
@@ -56,7 +57,7 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
 
 
 def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Stop trying to shut down an unclaimed machine that has no attempts left and no heartbeat.
+    """Stop trying to shut down an unclaimed machine that has no heartbeat, and either an owner or no attempts left.
 
     The node is kept, because the machine may still be on. The PowerUnknown condition asks a user to check the machine.
     """
@@ -64,6 +65,8 @@ def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepRe
         return CONTINUE
     if snapshot.owning_claim is not None or snapshot.orphaned_shutdown is None:
         return CONTINUE
+    if missing_kubelet.should_drop_shutdown(snapshot, deps.settings):
+        return _drop_pending_shutdown(deps, snapshot, missing_kubelet.MESSAGE, missing_kubelet.REASON)
     if snapshot.shutdown_record.attempts < deps.settings.max_attempts:
         return CONTINUE
     if snapshot.power is not PowerState.OFF or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
@@ -124,14 +127,16 @@ def _needs_finalizer(snapshot: SlotSnapshot, pending: PendingShutdown | None) ->
     return any(claim.committed for claim in snapshot.claims) or (pending is not None and pending.is_pending)
 
 
-def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: str) -> StepResult:
+def _drop_pending_shutdown(
+    deps: Dependencies, snapshot: SlotSnapshot, warning: str, reason: str = "ShutdownNotConfirmed"
+) -> StepResult:
     """Remove the pending shutdown without proof that the machine is off.
 
     A non-empty `warning` goes into the PowerUnknown condition first, so that a crash after the removal cannot lose it.
     """
     if warning:
         deps.slot_status.set_conditions(
-            snapshot.slot, new_condition(SlotCondition.POWER_UNKNOWN, True, "ShutdownNotConfirmed", warning)
+            snapshot.slot, new_condition(SlotCondition.POWER_UNKNOWN, True, reason, warning)
         )
     annotations = {
         **pending_shutdown.removed_annotation(snapshot.slot),

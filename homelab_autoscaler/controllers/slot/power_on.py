@@ -22,6 +22,7 @@ from homelab_autoscaler.controllers.slot.operations import report_lock
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.guards.base import Alternative
+from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.lock import LockHeldError
@@ -56,8 +57,10 @@ def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Ste
 
     is_absent = PowerOnRecord.annotation not in slot.metadata.annotations
     if record == stored or (is_absent and record.state is PowerOnState.OFF):
-        is_polling = _watches_lease(snapshot, record) and snapshot.settle_until() is not None
-        return StepResult(snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds) if is_polling else None)
+        if _watches_lease(snapshot, record) and snapshot.settle_until() is not None:
+            return StepResult(snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds))
+        deadline = power_on.reboot_deadline(snapshot, deps.settings)
+        return StepResult(deadline if deadline and deadline > snapshot.now else None)
     patch_slot_records(deps.client, deps.recorder, slot, PowerOnRecord.changes(slot, record))
     return stop_and_requeue(deps, snapshot)
 
@@ -65,11 +68,11 @@ def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Ste
 def with_uncached_evidence(
     deps: ControllerDependencies, snapshot: SlotSnapshot, record: PowerOnRecord
 ) -> PowerOnRecord:
-    """Return the record, corrected by what the startup Job's pod and the kubelet's Lease show."""
+    """Return the record, corrected by what the startup Job's pod, the kubelet's Lease and the claim sources show."""
     record = _with_startup_result(deps.pods, deps.settings, snapshot, record)
     if _watches_lease(snapshot, record) and _has_resumed(deps.heartbeats, snapshot, record):
         return power_on.manual_record(snapshot, record, deps.settings)
-    return record
+    return power_on.with_boot_during_claim(IntentInput(snapshot, deps.settings, deps.operator), record)
 
 
 def _is_manual_uncached(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:

@@ -10,7 +10,7 @@ from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_con
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.node_warnings import capacity_mismatch_condition, skipped_metadata_condition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.lifecycle import missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.node.features import missing_features_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
@@ -121,9 +121,10 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         changes.append(warning)
     changes += boot_failed_conditions(slot, MaintenanceRecord.read(slot))
     renamed = conditions.renamed_node_condition(snapshot, deps.cached.slots_for_node)
-    # This is a NeedsHuman condition. It must not replace one that reports another problem.
-    if renamed is not None and all(entry.type != renamed.type for entry in changes):
-        changes.append(renamed)
+    needs_human = renamed or _kubelet_missing(snapshot)
+    # It must not replace a NeedsHuman condition that reports another problem.
+    if needs_human is not None and all(entry.type != needs_human.type for entry in changes):
+        changes.append(needs_human)
     changes += deps.startup_throttle.limit_mismatch_conditions(slot)
     power_conditions = (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot))
     changes += [entry for entry in power_conditions if entry]
@@ -138,6 +139,12 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)
     return StepResult(requeue_at=max(expiry, soon) if expiry else None)
+
+
+def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:
+    if not missing_kubelet.is_reported(snapshot.slot) or snapshot.is_kubelet_running or snapshot.is_reclaimed:
+        return None
+    return new_condition(SlotCondition.NEEDS_HUMAN, True, missing_kubelet.REASON, missing_kubelet.MESSAGE)
 
 
 def _powers_on_by_itself(deps: ControllerDependencies, snapshot: SlotSnapshot) -> list[Condition]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition, UpsState
 from homelab_autoscaler.claim.transitions import demands_power_off
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import events, missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.intent import IntentInput
@@ -85,10 +85,22 @@ def undrainable_for_owner(inputs: GuardInput) -> Blocked | None:
 
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     """A machine with an owner stays on unless the operator powered it on. It is drained and reclaimed instead."""
-    if inputs.power_on_record.state is not PowerOnState.BY_OWNER:
+    if inputs.power_on_record.state is not PowerOnState.BY_OWNER or not inputs.snapshot.is_kubelet_running:
         return None
     message = "the machine's owner powered it on, so it stays on and is reclaimed after the drain"
     return Blocked(events.POWERED_ON_BY_OWNER, message, inputs.after(inputs.settings.retry_interval))
+
+
+def kubelet_missing(inputs: GuardInput) -> Blocked | None:
+    """A machine with an owner is powered off only while its kubelet runs. It may run another operating system."""
+    snapshot = inputs.snapshot
+    if not snapshot.has_owner or snapshot.heartbeat_lost is False:
+        return None
+    # Cancelling also uncordons the Node, which must not happen to a kept Node that an earlier shutdown has cordoned.
+    must_abort = snapshot.heartbeat_lost and snapshot.shutdown_record.in_progress
+    message = "the machine has an owner, so it is powered off only if its kubelet sends a heartbeat"
+    until = inputs.after(inputs.settings.retry_interval)
+    return Blocked(missing_kubelet.REASON, message, until, Effect.CANCEL if must_abort else Effect.DELAY)
 
 
 def recovering(inputs: GuardInput) -> Blocked | None:

@@ -79,13 +79,14 @@ class PowerCommand:
         return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
-def build_power_command(slot: Node, action: PowerAction, image: str) -> PowerCommand:
+def build_power_command(slot: Node, action: PowerAction, image: str, *, keep_relay_on: bool = False) -> PowerCommand:
     """Return the command that powers the slot's machine on or off.
 
     Args:
         slot: The slot.
         action: On or off.
         image: The operator's image, which contains the power drivers.
+        keep_relay_on: See `PowerRequest`.
     """
     spec = slot.spec
     script = spec.startup_pod_spec if action is PowerAction.ON else spec.shutdown_pod_spec
@@ -107,7 +108,7 @@ def build_power_command(slot: Node, action: PowerAction, image: str) -> PowerCom
     request = _power_request(slot, action, steps, timeout)
     if action is PowerAction.ON:
         ports = tuple(port for step in driver_steps(spec.power, PowerAction.OFF) if (port := step.machine_port))
-        request = replace(request, machine_ports=ports)
+        request = replace(request, machine_ports=ports, keep_relay_on=keep_relay_on)
     if isinstance(action_spec, PowerOn):
         return PowerCommand(pod, request, after=action_spec.after, lan=lan_of_steps(request.steps))
     return PowerCommand(pod, request, before=action_spec.before if action_spec else None)

@@ -28,6 +28,7 @@ from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, templ
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.watch import stop_job_if_obsolete
 from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation
@@ -139,7 +140,12 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     if remaining:
         return Blocked.without_condition("DrainIncomplete", remaining, Effect.DELAY)
     digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
-    command = build_power_command(uncached.slot, _POWER_ACTIONS[operation], ctx.deps.options.jobs.driver_image())
+    command = build_power_command(
+        uncached.slot,
+        _POWER_ACTIONS[operation],
+        ctx.deps.options.jobs.driver_image(),
+        keep_relay_on=must_keep_relay_on(uncached),
+    )
     if digest != command.digest():
         return Blocked.without_condition(
             "JobOutdated",

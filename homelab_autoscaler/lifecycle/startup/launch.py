@@ -24,6 +24,7 @@ from homelab_autoscaler.lifecycle.jobs.command import build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.missing_kubelet import must_keep_relay_on
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.memory import remember_node
 from homelab_autoscaler.lifecycle.startup import reuse
@@ -148,7 +149,9 @@ def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the startup Job, or find the one that an earlier try created."""
     deps, claim = ctx.deps, ctx.require_claim()
     name = startup_job_name(claim.name, claim.uid)
-    command = build_power_command(ctx.slot, PowerAction.ON, deps.options.jobs.driver_image())
+    command = build_power_command(
+        ctx.slot, PowerAction.ON, deps.options.jobs.driver_image(), keep_relay_on=must_keep_relay_on(ctx.snapshot)
+    )
     body = build_job(name, names.JOB_TYPE_STARTUP, ctx.slot, claim, command, deps.options.jobs, deps.pool_node_names())
     try:
         ctx.job = deps.jobs.ensure(body, claim.uid)
@@ -267,9 +270,7 @@ def _may_keep_running(snapshot: SlotSnapshot) -> bool:
     if record is not None and record.is_manual:
         return True
     is_renewal = claim is not None and claim.is_successor and is_open_ended(claim)
-    last = snapshot.slot.status.last_claim
-    owner_may_be_working = snapshot.is_reclaimable and last is not None and last.reason is Reason.MACHINE_GONE
-    return (is_renewal or owner_may_be_working) and not snapshot.shutdown_succeeded_since_boot
+    return (is_renewal or snapshot.has_owner) and not snapshot.shutdown_succeeded_since_boot
 
 
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:

@@ -115,6 +115,28 @@ def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutd
     cluster.until("the reclaim has ended", lambda: not cluster.items(RECLAIMS))
 
 
+@pytest.mark.kubelet
+def test_workstation_stays_on_while_its_kubelet_is_missing(pool, installation, cluster, machines):
+    machine = machines[0]
+    pool.define(machine, driver=True, killIfCommands=["comm:e2e-game"])
+    pool.create_claim(machine)
+    pool.until_ready(machine)
+    machine.run("systemctl stop kubelet")
+    cluster.until("the heartbeat is missing", lambda: condition_is(pool.claims(machine)[0], "MachineObservedOff"))
+
+    pool.delete_claim(machine)
+
+    cluster.until("the slot reports it", lambda: condition_is(pool.slot(machine), "NeedsHuman"))
+    cluster.until("the claim is gone", lambda: not pool.claims(machine))
+    machine.run("systemctl start kubelet")
+    cluster.until("the machine is reclaimed", lambda: pool.phase(machine) == "reclaimed")
+    assert not condition_is(pool.slot(machine), "NeedsHuman")
+    assert (machine.is_on(), pool.commands(machine)) == (True, ["on"])
+    set_power_manually(machine, on=False)
+    cluster.until("the reclaim has ended", lambda: not cluster.items(RECLAIMS))
+    installation.doctor()
+
+
 def test_new_slots_stay_off_and_duplicate_slot_is_rejected(pool, installation, cluster, machines):
     for machine in machines:
         pool.define(machine)

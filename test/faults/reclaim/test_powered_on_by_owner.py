@@ -402,13 +402,11 @@ def test_machine_that_owner_powered_on_just_before_startup_is_left_on(cluster, c
 
 
 @pytest.mark.slow
-@pytest.mark.matrix
 @pytest.mark.requirement("OWNER-1", "OWNER-8")
-@pytest.mark.parametrize("joins", [True, False], ids=["tainted", "other-operating-system"])
-def test_failed_readiness_gate_leaves_owners_machine_on(cluster, joins):
+def test_failed_readiness_gate_leaves_owners_machine_on(cluster):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
     slot = {**OWNED, **POWER_METHODS["redfish"]}
-    cluster.add_machine(slot=slot, boot_seconds=20, on=True, never_boots=not joins, taints=(taint,))
+    cluster.add_machine(slot=slot, boot_seconds=20, on=True, taints=(taint,))
     claim = cluster.create_claim()
     cluster.run(cluster.settings.boot_budget)
     if cluster.refetch(claim).active:

@@ -347,6 +347,17 @@ def check_powered_on_by_owner(cluster, _operation):
     expect_running_machine_to_stay_on(cluster, slot=WORKSTATION)
 
 
+def check_kubelet_missing(cluster, operation):
+    """A workstation that runs a system without a kubelet is not shut down."""
+    cluster.add_machine(on=True, never_boots=True)
+    claim = cluster.create_claim()
+    cluster.run(10)
+    cluster.apply_schedule(**WORKSTATION)
+    cluster.delete_claim(claim)
+    cluster.run(10)
+    assert not created_jobs(cluster, operation)
+
+
 def check_undrainable_for_owner(cluster, _operation):
     """A control plane node that its owner powered on is neither drained nor reclaimed."""
     labels = {"node-role.kubernetes.io/control-plane": ""}
@@ -533,6 +544,7 @@ SCENARIOS = {
     shutdown_guards.never_used: check_never_used,
     shutdown_guards.undrainable_for_owner: check_undrainable_for_owner,
     shutdown_guards.powered_on_by_owner: check_powered_on_by_owner,
+    shutdown_guards.kubelet_missing: check_kubelet_missing,
     shutdown_guards.kept_on: check_kept_on,
     startup_guards.never_powers_on: check_never_powers_on,
     shutdown_guards.claim_failed_while_running: check_claim_failed_while_running,

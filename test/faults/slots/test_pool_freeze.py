@@ -386,3 +386,57 @@ def test_freeze_does_not_move_the_expiry_of_a_waiting_claim(cluster, lifetime, c
     assert not any(claim.wants_machine for claim in cluster.claims())
     cluster.run(300)
     assert (cluster.commands(), cluster.slot().status.last_claim.reason) == (commands, "Expired")
+
+
+def cut_power_during_freeze(cluster, window_end, **slot):
+    """A window powers the machine on. It loses power at 09:02, in a freeze that lasts until 09:20."""
+    cluster.add_machine(slot=slot, boot_seconds=3)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": window_end}]}, gracefulShutdownTimeout="1s")
+    cluster.advance_to("09:02")
+    freeze(cluster, 18 * 60)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-18")
+@pytest.mark.parametrize("kept_on_by", ["owner", "keepFor"])
+@pytest.mark.parametrize(
+    ("window_end", "button_at", "operator_is_down"),
+    [("09:05", "09:18", False), ("09:05", "09:06", False), ("09:19", "09:16", False), ("09:05", "09:06", True)],
+)
+def test_machine_that_is_powered_on_manually_during_freeze_stays_on(
+    cluster, window_end, button_at, operator_is_down, kept_on_by
+):
+    cluster.apply_group(**({"manualPowerOn": {"keepFor": "1h"}} if kept_on_by == "keepFor" else {}))
+    cut_power_during_freeze(cluster, window_end, killIfCommands=["steam"] if kept_on_by == "owner" else None)
+    if operator_is_down:
+        cluster.kill_operator()
+    cluster.advance_to(button_at)
+    cluster.press_power_button()
+    cluster.advance_to("09:21")
+    cluster.restart()
+    cluster.run(90)
+    assert job_commands(cluster) == ["on"]
+    assert (cluster.get(NodeReclaim, "m") is not None) is (kept_on_by == "owner")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("OWNER-3", "OWNER-18")
+def test_kill_switch_that_a_freeze_postponed_does_not_apply_to_owners_next_power_on(cluster):
+    cut_power_during_freeze(cluster, "10:00", killIfCommands=["steam"])
+    cluster.apply_schedule(killSwitch=True)
+    cluster.advance_to("09:05")
+    cluster.press_power_button()
+    cluster.advance_to("09:22")
+    assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.requirement("OWNER-4")
+def test_reboot_in_an_open_window_during_freeze_is_no_manual_power_on(cluster):
+    cut_power_during_freeze(cluster, "09:10", killIfCommands=["steam"])
+    cluster.advance_to("09:04")
+    cluster.press_power_button()
+    cluster.advance_to("09:22")
+    assert job_commands(cluster) == ["on", "off"]

@@ -102,11 +102,16 @@ class World:
     def wait(self, seconds):
         self.now += seconds
 
-    def run(self, action, *steps, verified=False, sees_ssh_port=True, timeout=300):
+    def run(self, action, *steps, verified=False, sees_ssh_port=True, timeout=300, **fields):
         """Run a Job. Return its exit code, its message for users, and the verdict that the operator reads."""
         ports = (SSH.machine_port,) if action is PowerAction.ON and sees_ssh_port else ()
         request = PowerRequest(
-            action, steps, timeout, verified_meters=(METERED.meter_id,) if verified else (), machine_ports=ports
+            action,
+            steps,
+            timeout,
+            verified_meters=(METERED.meter_id,) if verified else (),
+            machine_ports=ports,
+            **fields,
         )
         context = DriverContext((), self)
         drivers = {"ssh": _SshDriver, "plug": _PlugDriver, "redfish": _BmcDriver}

@@ -127,6 +127,7 @@ def test_power_off_after_failed_claim_is_detected(history, is_violation):
 @cases(
     violations={
         "no claim": shut_down(press_button(with_owner())),
+        "other operating system": shut_down(fail(startup(with_owner()).command("on", "c-startup").power("up"))),
         "window ends": shut_down(release(use(press_button(with_owner()).claim("c")))),
         "autoscaler removes it": shut_down(release(use(press_button(with_owner()).claim("c")), "NodeDeleted", by="")),
         "operator claims that a user deleted it": shut_down(

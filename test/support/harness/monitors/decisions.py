@@ -63,18 +63,20 @@ class NoPowerOffForFailedClaim(GroundTruthMonitor):
 
 
 class NoPowerOffUnderOwner(GroundTruthMonitor):
-    """A machine that has an owner is powered off only if the operator powered it on.
+    """A machine that has an owner is powered off only if it has a Node and the operator powered it on.
 
-    The exceptions are the kill switch and a user who deletes the claim, the slot or the NodeReclaim.
+    Who powered it on does not matter for the kill switch, or if a user deletes the claim, the slot or the NodeReclaim.
     """
 
     guarantee = "S13"
 
     def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if not _powers_off(entry, state) or self.is_power_off_ordered(entry.machine, state):
+        if not _powers_off(entry, state) or not self.has_owner(entry.machine, state):
             return
         facts = self.facts[entry.machine]
-        if self.has_owner(entry.machine, state) and not facts.powered_on_by_operator and not facts.returned_at:
+        if node_of(entry.machine, state) is None:
+            yield f"{entry.sender} powered {entry.machine} off although it has an owner and is not in the cluster"
+        elif not (facts.powered_on_by_operator or facts.returned_at or self.is_power_off_ordered(entry.machine, state)):
             yield f"{entry.sender} powered {entry.machine} off although its owner powered it on"
 
 

@@ -50,6 +50,7 @@ class MachineFacts:
     Attributes:
         powered_on_by_operator: A Job powered the machine on, or the cluster shows nothing to the contrary.
         button_pressed: The machine's current run did not begin with a command from a Job.
+        claimed_while_ready: The last claim found the Node Ready, and the last power command was a person's.
         shutdown_sent: A Job sent `off` after the last `on` from a Job.
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
         returned_at: When the owner returned the machine to its pool, if that applies to this run.
@@ -63,6 +64,7 @@ class MachineFacts:
 
     powered_on_by_operator: bool = False
     button_pressed: bool = True
+    claimed_while_ready: bool = False
     shutdown_sent: bool = False
     had_owner: bool = False
     returned_at: datetime | None = None
@@ -112,7 +114,8 @@ class GroundTruthMonitor(Monitor):
             facts.shutdown_sent = entry.command == "off"
             is_visibly_on = entry.result == "unchanged" and node_ready(entry.machine, state) == "True"
             facts.powered_on_by_operator |= entry.command == "on" and not is_visibly_on
-            facts.button_pressed &= not starts_machine
+            # To the operator, a machine that goes down under a pending claim and comes back looks like a reboot.
+            facts.button_pressed &= not starts_machine or facts.claimed_while_ready
         elif starts_machine:
             facts.button_pressed = True
             # In the grace period of a return, this looks like a reboot.
@@ -129,6 +132,7 @@ class GroundTruthMonitor(Monitor):
         facts = self.facts[slot]
         if entry.before is None:
             facts.was_used = True
+            facts.claimed_while_ready = node_ready(slot, state) == "True" and _is_last_command_manual(slot, state)
             facts.power_off_ordered = facts.failed_startup = False
             facts.failed_while_running = facts.open_ended_claim_lost = False
             if claim["spec"]["request"]["call"] == "Manual":
@@ -259,6 +263,10 @@ def is_on_battery(slot: str, at: datetime, state: ReplayState) -> bool:
 
 def _schedules(slot: str, state: ReplayState) -> list[JsonObject]:
     return [body for body in state.all("schedule") if (body["spec"].get("slotRef") or {}).get("name") == slot]
+
+
+def _is_last_command_manual(slot: str, state: ReplayState) -> bool:
+    return [command.sender for command in state.commands if command.machine == slot][-1:] == [MANUAL_SENDER]
 
 
 def _has_kill_switch(slot: str, state: ReplayState) -> bool:

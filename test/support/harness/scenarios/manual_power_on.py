@@ -39,6 +39,27 @@ def kept_on_after_shutdown(pool: VirtualPool, machine: str) -> None:
     pool.until("it has an expiring claim", lambda: any(claim.spec.expires_at for claim in pool.claims()))
 
 
+def owners_machine_does_not_join(pool: VirtualPool, machine: str) -> None:
+    """A machine with an owner runs a system without a kubelet. Its claim fails, and it gets no power-off."""
+    MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
+    pool.settle()
+    pool.create_claim(machine)
+
+
+def owners_kubelet_stops(pool: VirtualPool, machine: str) -> None:
+    """The kubelet of a machine with an owner stops. Its claim is released, and it gets no power-off."""
+    MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
+    pool.settle()
+    pool.send_manual_command("off")
+    pool.pass_time(90)
+    pool.delete_claim(*pool.claims())
+
+
+def _wait_until_reported(pool: VirtualPool, machine: str) -> None:
+    pool.until("reported", lambda: any(entry.type == "NeedsHuman" for entry in pool.slot(machine).status.conditions))
+    pool.until("no claim holds the machine", lambda: not any(claim.holds_machine for claim in pool.claims()))
+
+
 def _power_on_after_shutdown(pool: VirtualPool) -> None:
     (claim,) = pool.claims()
     pool.delete_claim(claim)
@@ -68,6 +89,8 @@ def _scenario(run: Callable[..., None], **fields: Any) -> Scenario:
 _SHUTDOWN_NUMBER_PATHS: Final = (r"slot .*/shutdown-sequence",)
 
 MANUAL_POWER_ON_SCENARIOS: Final = (
+    _scenario(owners_machine_does_not_join, machine={"dead": True}, wait_for_end=_wait_until_reported),
+    _scenario(owners_kubelet_stops, before=boot, wait_for_end=_wait_until_reported),
     _scenario(
         window_borrows_owners_machine,
         before=_owner_powers_on,

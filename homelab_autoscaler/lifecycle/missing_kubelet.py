@@ -1,0 +1,69 @@
+"""The rules for a machine that has an owner and no running kubelet.
+
+The owner may be working in another operating system, so such a machine gets no shutdown. Its claim ends, and the slot
+has the conditions PowerUnknown and NeedsHuman until the node is Ready again. See docs/design/powered-on.md.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.conditions import find_condition
+from homelab_api.driver_catalog import is_relay
+from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.lifecycle.jobs.command import driver_steps
+from homelab_autoscaler.power.request import PowerAction
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+REASON: Final = "KubeletMissing"
+MESSAGE: Final = (
+    "the kubelet is not running. The machine's owner may be using another operating system, so the operator does not "
+    "power it off. If the machine is hung, restart it manually"
+)
+
+
+def is_overdue(snapshot: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether the kubelet of a machine with an owner is missing, and no startup may still bring it up."""
+    if not snapshot.has_owner or not snapshot.heartbeat_lost:
+        return False
+    claim, orphaned, group = snapshot.owning_claim, snapshot.orphaned_shutdown, snapshot.group
+    if claim is not None and claim.status.ready_at is not None:
+        return True
+    powered_on_times = [entry.status.power_requested_at for entry in snapshot.claims]
+    powered_on_times.append(orphaned.pending_since if orphaned else None)
+    seconds = settings.registration_timeout(snapshot.slot.spec.startup_timeout)
+    seconds += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
+    return not any(at and at <= snapshot.now < at + timedelta(seconds=seconds) for at in powered_on_times)
+
+
+def should_drop_shutdown(snapshot: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether the kubelet is overdue, and the slot controller has ended any shutdown that had begun."""
+    is_shutting_down = snapshot.shutdown_record.in_progress or snapshot.settle_until() is not None
+    return not is_shutting_down and is_overdue(snapshot, settings)
+
+
+def is_reported(slot: Node) -> bool:
+    """Return whether the slot's power state is unknown because of a missing kubelet."""
+    condition = find_condition(slot.status.conditions, SlotCondition.POWER_UNKNOWN)
+    return condition is not None and condition.reason == REASON
+
+
+def must_keep_relay_on(snapshot: SlotSnapshot) -> bool:
+    """Return whether a relay that the startup finds on may supply a system that the owner has suspended.
+
+    A meter cannot tell sleep from off. The exception is a slot whose own shutdown leaves the relay on, because it
+    needs a power cycle for every startup.
+    """
+    power = snapshot.slot.spec.power
+    if power is None or not snapshot.is_reclaimable:
+        return False
+    starts_with_relay, stops_with_relay = (
+        any(is_relay(step.driver, step.settings) for step in driver_steps(power, action))
+        for action in (PowerAction.ON, PowerAction.OFF)
+    )
+    return starts_with_relay and (stops_with_relay or is_reported(snapshot.slot))

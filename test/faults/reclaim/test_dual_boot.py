@@ -1,0 +1,187 @@
+"""A machine that has an owner is not powered off while its kubelet is missing. It may run another operating system."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.drivers import redfish_slot_spec
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.ups import LOW_BATTERY, UPS_SPEC
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.power.request import PowerRequest
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = [pytest.mark.faults, pytest.mark.requirement("OWNER-17")]
+
+OWNED = {"killIfCommands": ["steam"]}
+ALL_DAY = {"windows": [{"from": "08:00", "to": "20:00"}]}
+
+
+def is_reported(cluster):
+    condition = cluster.condition(cluster.slot(), "NeedsHuman")
+    return condition is not None and condition.reason == "KubeletMissing"
+
+
+def reboot(cluster, *, with_kubelet):
+    cluster.set_behaviour("m", dead=not with_kubelet)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("power", [{}, redfish_slot_spec("m")], ids=["script", "redfish"])
+def test_window_never_powers_off_other_system_and_report_lasts_until_kubelet_appears(cluster, power):
+    cluster.add_machine(slot=OWNED | power, boot_seconds=3, on=True, never_boots=True)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:10"}]})
+    cluster.until("reported", lambda: is_reported(cluster), within=600, step=10)
+    assert cluster.slot().status.last_claim.phase == "failed"
+    cluster.restart()
+    for _ in range(20):
+        cluster.run(30)
+        assert is_reported(cluster)
+    assert not any(claim.holds_machine for claim in cluster.claims())
+
+    reboot(cluster, with_kubelet=True)
+    cluster.run(30)
+    assert not is_reported(cluster)
+    assert cluster.get(NodeReclaim, "m").spec.source == "PowerButton"
+    assert "off" not in cluster.commands()
+
+
+def wait(_cluster, _claim):
+    pass
+
+
+def close_window(cluster, _claim):
+    cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
+
+
+def unclaim(cluster, claim):
+    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+
+
+def force_delete(cluster, obj):
+    cluster.client.patch(type(obj), obj.name, NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
+    cluster.client.delete(type(obj), obj.name, NAMESPACE)
+
+
+def force_delete_schedule(cluster, _claim):
+    force_delete(cluster, cluster.get(ScheduledMachine, "hours"))
+
+
+def kill_switch(cluster, _claim):
+    cluster.apply_schedule(killSwitch=True)
+
+
+def shed(cluster, _claim):
+    cluster.apply_group(ups=UPS_SPEC)
+    cluster.ups.report(LOW_BATTERY)
+
+
+def delete_slot(cluster, _claim):
+    cluster.client.delete(Node, "m", NAMESPACE)
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("kubelet", ["stops", "never starts", "stops and its Node is deleted"])
+@pytest.mark.parametrize(
+    "end_claim", [close_window, wait, unclaim, force_delete, force_delete_schedule, kill_switch, shed, delete_slot]
+)
+def test_claim_ends_without_power_off_while_kubelet_is_missing(cluster, end_claim, kubelet):
+    cluster.add_machine(boot_seconds=3, never_boots=kubelet == "never starts")
+    cluster.apply_schedule(schedule=ALL_DAY, gracefulShutdownTimeout="1s", **OWNED)
+    cluster.run(40)
+    (claim,) = cluster.claims()
+    reboot(cluster, with_kubelet=False)
+    cluster.run(60)
+    if kubelet.endswith("deleted"):
+        cluster.client.delete(CoreNode, "node-m")
+    end_claim(cluster, claim)
+    is_done = (lambda: cluster.slot() is None) if end_claim is delete_slot else (lambda: is_reported(cluster))
+    cluster.until("done", is_done, within=900, step=10)
+    cluster.run(30)
+    assert claim.uid not in [other.uid for other in cluster.claims() if other.holds_machine]
+    assert "off" not in cluster.commands()
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("delete_node", [False, True])
+@pytest.mark.parametrize("delay", ["drain", "image pull"])
+def test_shutdown_is_aborted_if_owner_starts_other_system_before_its_command(cluster, delay, delete_node):
+    cluster.add_machine(slot=OWNED, boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready()
+    if delay == "drain":
+        cluster.create_pod("db")
+        cluster.create_pdb("db", {"app": "db"})
+        cluster.run(5)
+    else:
+        cluster.set_power_script("off", "m", image_missing=True)
+    cluster.delete_claim(claim)
+    cluster.run(5)
+    reboot(cluster, with_kubelet=False)
+    if delete_node:
+        cluster.client.delete(CoreNode, "node-m")
+    cluster.run(70)
+    cluster.set_power_script("off", "m")
+    cluster.run(150)
+    assert job_commands(cluster) == ["on"]
+    assert is_reported(cluster)
+    assert cluster.claims() == []
+    assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("end_claim", [unclaim, force_delete])
+def test_machine_that_is_released_during_its_boot_is_powered_off_once_it_joins(cluster, end_claim):
+    cluster.add_machine(slot=OWNED, boot_seconds=100)
+    claim = cluster.create_claim()
+    cluster.run(20)
+    end_claim(cluster, claim)
+    cluster.run(60)
+    assert job_commands(cluster) == ["on"]
+    cluster.until("off", lambda: is_off_and_idle(cluster), within=400, step=10)
+    assert "NeedsHuman" not in cluster.reasons()
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("resolution", ["claim", "abandon"])
+def test_report_ends_after_owner_has_shut_down_other_system(cluster, resolution):
+    cluster.add_machine(slot=OWNED, boot_seconds=3, on=True, never_boots=True)
+    cluster.create_claim()
+    cluster.until("reported", lambda: is_reported(cluster), step=10)
+    cluster.press_power_button()
+    cluster.make_bootable("m")
+    cluster.run(20)
+    if resolution == "claim":
+        cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(minutes=1))
+    else:
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
+    cluster.run(180)
+    assert not is_reported(cluster)
+    assert (cluster.power(), cluster.slot().status.display_status) == ("off", "Off")
+
+
+PLUG = {"plug": {"kind": "tasmota", "address": "http://plug", "idleBelowWatts": 10}}
+SSH = {"ssh": {"host": "desk", "user": "power", "secretName": "desk", "hostKey": "ssh-ed25519 " + "A" * 68}}
+
+
+@pytest.mark.parametrize(
+    ("owner", "shutdown", "keeps_relay_on"),
+    [(OWNED, {"sequence": [SSH, PLUG]}, True), (OWNED, SSH, False), ({}, {"sequence": [SSH, PLUG]}, False)],
+)
+def test_startup_may_not_cycle_a_relay_that_the_owner_has_left_on(cluster, owner, shutdown, keeps_relay_on):
+    power = {"startupPodSpec": None, "shutdownPodSpec": None, "power": {"startup": PLUG, "shutdown": shutdown}}
+    cluster.add_machine(slot=owner | power)
+    cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))  # No Job can run.
+    cluster.create_claim()
+    cluster.run(2)
+    (job,) = cluster.jobs()
+    annotations = cluster.raw("batch", "jobs", job.name)["spec"]["template"]["metadata"]["annotations"]
+    assert not job.suspended
+    assert PowerRequest.from_json(annotations[names.ANNOTATION_POWER_REQUEST]).keep_relay_on is keeps_relay_on
