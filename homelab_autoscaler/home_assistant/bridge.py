@@ -12,8 +12,9 @@ import structlog
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
 from homelab_autoscaler.home_assistant.broker import BrokerError, Connection
-from homelab_autoscaler.home_assistant.commands import Command
+from homelab_autoscaler.home_assistant.commands import Command, reject_action_on_all_switches
 from homelab_autoscaler.home_assistant.discovery import OFFLINE, ONLINE, device_messages
+from homelab_autoscaler.home_assistant.ownership import TopicsInUseError, check_ownership
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, StopSignal
 
 MIN_INTERVAL: Final = 0.5
-"""Seconds between two updates. This also limits each switch to one command in that time."""
+"""Seconds between two updates. Commands are collected for as long, so each switch runs at most one per second."""
 MAX_INTERVAL: Final = 5.0
 """Seconds after which the caches are read without a change, because energy totals and freezes depend on the time."""
 STALE_AFTER: Final = 10.0
@@ -46,12 +47,14 @@ class _Inbox:
         outdated_topics: The topics to publish again, or to delete if their device does not exist.
         has_home_assistant_started: Home Assistant has announced its start.
         unknown_topic: The topic of the latest command for a switch that does not exist, or "".
+        are_commands_due: The commands have waited for one update, so that those of one action are handled together.
     """
 
     commands: dict[str, Command] = field(default_factory=dict)
     outdated_topics: set[str] = field(default_factory=set)
     has_home_assistant_started: bool = False
     unknown_topic: str = ""
+    are_commands_due: bool = False
 
 
 class Bridge:
@@ -84,6 +87,7 @@ class Bridge:
         """The payload that the broker retains on each topic, or None if it must be published again."""
         self._last_commands: dict[str, dict[str, str]] = {}
         self._stale_since: float | None = None
+        self._conflict = ""
         self._active_at = self._clock.monotonic()
         for informer in cache.informers():
             informer.add_handler(lambda _: self._wake(), name="home-assistant", direct=True)
@@ -91,11 +95,11 @@ class Bridge:
     def check_ready(self) -> None:
         """Raise an error unless the devices are available in Home Assistant."""
         if self._published.get(self._topics.availability) != ONLINE:
-            raise RuntimeError("the broker or the API server is not connected")
+            raise RuntimeError(self._conflict or "the broker or the API server is not connected")
 
     def check_live(self) -> None:
         """Raise an error if the main loop is stuck. The broker would not notice, because paho's thread still runs."""
-        if self._clock.monotonic() - self._active_at > _LIVENESS_TIMEOUT:
+        if not self._conflict and self._clock.monotonic() - self._active_at > _LIVENESS_TIMEOUT:
             raise RuntimeError("the main loop is stuck")
 
     def run(self, stop: StopSignal) -> None:
@@ -106,8 +110,15 @@ class Bridge:
             self._active_at = self._clock.monotonic()
             connection = Connection(self._topics, self._clock, self._receive, self._wake)
             try:
-                with connection.open(self._broker):
-                    self._serve(connection, stop)
+                check_ownership(self._broker, self._topics, self._clock, stop)
+                if not stop.is_set():
+                    with connection.open(self._broker):
+                        self._serve(connection, stop)
+            except TopicsInUseError as error:
+                self._conflict = str(error)
+                _log.error("the bridge has stopped", reason=self._conflict)
+                # A retry, or an exit and a restart, would take the topics when the other bridge or the broker restarts.
+                stop.wait(None, self._clock)
             except BrokerError as error:
                 _log.error("not connected to the MQTT broker", host=self._broker.host, reason=str(error))
             self._published, self._inbox, self._switches, self._stored_topics_length = {}, _Inbox(), {}, 0
@@ -162,6 +173,9 @@ class Bridge:
         }
         with self._changed:
             inbox, self._inbox, self._switches = self._inbox, _Inbox(), switches
+            if inbox.commands and not inbox.are_commands_due:
+                self._inbox, inbox.commands = _Inbox(inbox.commands, are_commands_due=True), {}
+                self._wake()
         if inbox.unknown_topic:
             _log.warning("ignoring a command for an unknown switch", topic=sanitize_message(inbox.unknown_topic, 500))
         if inbox.has_home_assistant_started:
@@ -173,14 +187,14 @@ class Bridge:
                 _log.warning("ignoring commands, because the API server is unreachable", count=len(commands))
             self._publish(connection, {topics.availability: OFFLINE})
             return
-        for command in commands:
+        for command in reject_action_on_all_switches(commands, {switch for _, switch in switches.values()}):
             result = self._runner.run(command)
             self._last_commands[command.device.id] = {"result": result, "at": format_time(self._clock.now())}
         self._publish_devices(connection, devices)
 
     def _publish_devices(self, connection: Connection, devices: dict[str, HomeAssistantDevice]) -> None:
         self._last_commands = {key: entry for key, entry in self._last_commands.items() if key in devices}
-        messages: dict[str, str] = {}
+        messages = {self._topics.owner: self._topics.cluster_uid}
         for key, device in devices.items():
             messages |= device_messages(self._topics, device, self._last_commands.get(key))
         messages[self._topics.availability] = ONLINE  # Last, so that Home Assistant never shows an old state.

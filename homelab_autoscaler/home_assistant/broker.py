@@ -90,9 +90,11 @@ class Connection:
         clock: Used for the timeout of acknowledgements.
         on_message: Receives the topic, the payload and the retain flag.
         on_change: Called when the subscription has succeeded or the connection has failed.
+        is_probe: Receive only the owner and the availability. A probe has no last will, and does not use the bridge's
+            client ID, which would disconnect a running bridge.
 
     Attributes:
-        is_subscribed: Commands are being received.
+        is_subscribed: Commands are being received. For a probe, the retained messages have arrived.
     """
 
     def __init__(
@@ -101,7 +103,10 @@ class Connection:
         clock: Clock,
         on_message: Callable[[str, bytes, bool], None],
         on_change: Callable[[], None],
+        *,
+        is_probe: bool = False,
     ) -> None:
+        self._is_probe = is_probe
         self._topics = topics
         self._clock = clock
         self._deliver = on_message
@@ -118,10 +123,13 @@ class Connection:
         Raises:
             BrokerError: The credentials are unusable, or the broker is unreachable or not trusted.
         """
-        client = new_client(broker.read_login(), broker.read_tls_context(), self._topics.client_id)
-        client.will_set(self._topics.availability, OFFLINE, qos=1, retain=True)
+        client_id = "" if self._is_probe else self._topics.client_id
+        client = new_client(broker.read_login(), broker.read_tls_context(), client_id)
+        if not self._is_probe:
+            client.will_set(self._topics.availability, OFFLINE, qos=1, retain=True)
         client.on_connect = self._on_connect
         client.on_subscribe = self._on_subscribe
+        client.on_unsubscribe = self._on_ready
         client.on_publish = self._on_publish
         client.on_message = self._on_message
         client.on_disconnect = self._on_disconnect
@@ -145,6 +153,12 @@ class Connection:
         self._unacknowledged_since.append(self._clock.monotonic())
         self._client.publish(topic, payload, qos=1, retain=True)
 
+    def request_availability(self) -> None:
+        """Send a payload that Home Assistant ignores, and that a running bridge replaces with its availability."""
+        assert self._client is not None
+        self._unacknowledged_since.append(self._clock.monotonic())
+        self._client.publish(self._topics.availability, "probe", qos=1)
+
     def raise_if_failed(self) -> None:
         """Raise `BrokerError` if the connection has ended, or if messages no longer reach the broker."""
         if self._failure:
@@ -163,18 +177,26 @@ class Connection:
             self._fail(f"the broker rejected the connection ({code}). {fix}")
             return
         topics = self._topics
+        if self._is_probe:
+            client.subscribe([(topic, SubscribeOptions(noLocal=True)) for topic in (topics.owner, topics.availability)])
+            return
         # The broker never replays a retained command, and keeps the retain flag of a live one.
         commands = SubscribeOptions(retainAsPublished=True, retainHandling=SubscribeOptions.RETAIN_DO_NOT_SEND)
         # On the other topics, the flag marks the messages that the broker had stored before.
-        others = (topics.config(), topics.state(), topics.availability, topics.home_assistant_status)
+        others = (topics.config(), topics.state(), topics.owner, topics.availability, topics.home_assistant_status)
         client.subscribe([(topics.command(), commands), *((topic, SubscribeOptions(noLocal=True)) for topic in others)])
 
-    def _on_subscribe(self, _client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _: object) -> None:
+    def _on_subscribe(self, client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _: object) -> None:
         if denial := next((code for code in codes if code.is_failure), None):
             self._fail(f"the broker rejected a subscription ({denial}). Check the broker's ACL")
+        elif self._is_probe:  # MQTT does not mark the last retained message, but this response comes after it.
+            client.unsubscribe(self._topics.home_assistant_status)
         else:
-            self.is_subscribed = True
-            self._on_change()
+            self._on_ready()
+
+    def _on_ready(self, *_: object) -> None:
+        self.is_subscribed = True
+        self._on_change()
 
     def _on_publish(self, _client: paho.Client, _data: object, _mid: int, code: ReasonCode, _: object) -> None:
         self._unacknowledged_since.popleft()
@@ -186,7 +208,4 @@ class Connection:
             self._deliver(message.topic, bytes(message.payload), bool(message.retain))
 
     def _on_disconnect(self, _client: paho.Client, _data: object, _flags: object, code: ReasonCode, _: object) -> None:
-        self._fail(
-            f"the connection has ended ({code}). If this repeats, check the broker's log, and that no other cluster "
-            "has the same homeAssistant.clusterName"
-        )
+        self._fail(f"the connection has ended ({code}). If this repeats, check the broker's log")

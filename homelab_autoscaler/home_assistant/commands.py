@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -77,6 +77,25 @@ class Command:
         else:
             problem = "" if payload in _POSITIONS else f"the payload must be {ON} or {OFF}"
         return cls(device, switch, None if problem else _POSITIONS[payload], problem, received_at)
+
+
+def reject_action_on_all_switches(commands: list[Command], offered: set[Switch]) -> list[Command]:
+    """Return the commands. If every kind of switch got the same one, only those for "Keep on" stay valid.
+
+    An action on `entity_id: all` ignores categories, and each of its messages looks like a deliberate command.
+    """
+    positions = {
+        position
+        for position in (True, False)
+        if len(offered) > 1 and offered == {command.switch for command in commands if command.turn_on is position}
+    }
+    problem = "all switches got this command at once, as from `entity_id: all`. Operate this switch separately"
+    return [
+        replace(command, turn_on=None, problem=problem)
+        if command.turn_on in positions and command.switch is not Switch.KEEP_ON
+        else command
+        for command in commands
+    ]
 
 
 @dataclass(frozen=True, slots=True)

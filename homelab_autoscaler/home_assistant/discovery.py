@@ -36,9 +36,11 @@ _SWITCH_OPTIONS: Final[dict[Switch, JsonObject]] = {
     Switch.KEEP_ON: {"icon": "mdi:power"},
     # Actions on an area, floor or device skip an entity with a category, and voice assistants do not get it.
     Switch.KEEP_OFF: {"icon": "mdi:power-off", "entity_category": "config"},
-    Switch.RECLAIM: {"icon": "mdi:account"},
-    Switch.FREEZE: {"icon": "mdi:snowflake"},
+    Switch.RECLAIM: {"icon": "mdi:account", "entity_category": "config"},
+    Switch.FREEZE: {"icon": "mdi:snowflake", "entity_category": "config"},
 }
+_REPLACED_KEYS: Final = {Switch.RECLAIM: "reclaim_config", Switch.FREEZE: "freeze_config"}
+"""These had no category in version 0.2.0. Home Assistant would keep the old entities exposed to voice assistants."""
 _KEEP_OFF_HOURS: Final = "keep_off_hours"
 _HOURS_OPTIONS: Final[JsonObject] = {
     **_SWITCH_OPTIONS[Switch.KEEP_OFF],
@@ -71,10 +73,12 @@ class Topics:
     Attributes:
         cluster: A DNS label that distinguishes the clusters on one broker.
         discovery_prefix: The discovery prefix of Home Assistant's MQTT integration.
+        cluster_uid: The UID of the namespace kube-system.
     """
 
     cluster: str
     discovery_prefix: str
+    cluster_uid: str
 
     @property
     def client_id(self) -> str:
@@ -85,6 +89,11 @@ class Topics:
     def availability(self) -> str:
         """The topic of the bridge's last will."""
         return f"{_ROOT}/{self.cluster}/availability"
+
+    @property
+    def owner(self) -> str:
+        """The topic with the `cluster_uid` of the cluster that uses these topics."""
+        return f"{_ROOT}/{self.cluster}/owner"
 
     @property
     def home_assistant_status(self) -> str:
@@ -129,6 +138,8 @@ def device_messages(
 
 def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
     target, identifier = device.target, f"{_ROOT}/{topics.cluster}/{device.id}"
+    is_machine = isinstance(target, Node)
+    name = target.name if is_machine else f"Pool {target.name}"
 
     def entity(platform: str, key: str, options: JsonObject) -> JsonObject:
         template = f"{{{{ value_json['{key}'] }}}}"
@@ -136,11 +147,14 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
 
     components = {key: entity("sensor", key, _SENSORS[key]) for key in device.sensors}
     # A component that has only a platform removes its entity. Leaving the component out would keep the entity.
-    components |= {switch: {"platform": "switch"} for switch in Switch} | {"last_command": {"platform": "sensor"}}
+    components |= {key: {"platform": "switch"} for key in (*Switch, *_REPLACED_KEYS.values())}
+    components["last_command"] = {"platform": "sensor"}
     for switch in device.switches:
         command_topic = topics.command(device.id, switch)
         options = {"name": SWITCH_NAMES[switch], "command_topic": command_topic, **_SWITCH_OPTIONS[switch]}
-        components[switch] = entity("switch", switch, options)
+        if key := _REPLACED_KEYS.get(switch):  # Reuse the old entity's ID, so that automations keep working.
+            options |= {"unique_id": f"{identifier}/{key}", "default_entity_id": f"switch.{name}_{switch}"}
+        components[key or switch] = entity("switch", switch, options)
     components[_KEEP_OFF_HOURS] = {"platform": "number"}
     if Switch.KEEP_OFF in device.switches:
         options = {**_HOURS_OPTIONS, "command_topic": topics.command(device.id, Switch.KEEP_OFF)}
@@ -155,11 +169,10 @@ def _config(topics: Topics, device: HomeAssistantDevice) -> JsonObject:
             "json_attributes_template": "{{ {'at': value_json.last_command.at} | tojson }}",
         }
         components["last_command"] = entity("sensor", "last_command", options)
-    is_machine = isinstance(target, Node)
     return {
         "device": {
             "identifiers": [identifier],
-            "name": target.name if is_machine else f"Pool {target.name}",
+            "name": name,
             "manufacturer": _ORIGIN["name"],
             "model": "Machine" if is_machine else "Pool",
             "model_id": f"{topics.cluster}/{target.namespace}",

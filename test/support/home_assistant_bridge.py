@@ -82,10 +82,11 @@ class Observer:
     Attributes:
         retained: The retained payload of each topic.
         history: The topic and payload of each retained message, in order.
+        commands: The switch of each command, in order.
     """
 
     def __init__(self, broker, user="home-assistant"):
-        self.retained, self.history = {}, []
+        self.retained, self.history, self.commands = {}, [], []
         subscribed = threading.Event()
         self._client = new_client((user, PASSWORDS[user]), None)
         self._client.on_connect = lambda client, *_: client.subscribe(
@@ -105,6 +106,8 @@ class Observer:
         self._client = None  # Destroying the client closes its internal sockets.
 
     def _on_message(self, _client, _data, message):
+        if message.topic.endswith("/set"):
+            self.commands.append(message.topic.split("/")[-2])
         if message.retain:
             retained = self.retained | {message.topic: message.payload.decode()}
             self.retained = {topic: payload for topic, payload in retained.items() if payload}
@@ -141,7 +144,8 @@ class Observer:
 
     def command_topic(self, name, switch):
         self.until(lambda: self.state(name))
-        return self.devices()[name]["components"][switch]["command_topic"]
+        topics = (entity.get("command_topic", "") for entity in self.devices()[name]["components"].values())
+        return next(topic for topic in topics if topic.endswith(f"/{switch}/set"))
 
     def send(self, name, switch, payload, result, *, retain=False):
         """Send a command, and wait until the device reports a result that contains `result`."""

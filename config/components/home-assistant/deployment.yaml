@@ -29,7 +29,7 @@ metadata:
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
-  # Two bridges would have the same MQTT client ID, and disconnect each other.
+  # A second bridge would find the first one running, and stop.
   replicas: 1
   strategy:
     type: Recreate

@@ -119,10 +119,11 @@ def home_assistant(
     settings = read_settings(flag_values={})
     with open_cluster(kubeconfig, context, namespace, all_namespaces) as cluster:
         cache = _create_cache(cluster)
+        cluster_uid = cluster.client.get(Namespace, "kube-system").uid
         bridge = Bridge(
             cache,
             Broker(*address, credentials),
-            Topics(cluster_name or cluster.client.get(Namespace, "kube-system").uid[:8], discovery_prefix),
+            Topics(cluster_name or cluster_uid[:8], discovery_prefix, cluster_uid),
             DeviceReader(settings, switch or ()),
             CommandRunner(Actor(cluster.client, cluster.clock, ACTOR_NAME, settings=settings), duration),
         )

@@ -4,6 +4,7 @@ import json
 import shlex
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from http.client import HTTPConnection
 
@@ -12,11 +13,13 @@ from doc_snippets import documented_commands
 from home_assistant_bridge import GUIDE, PASSWORDS, Observer, write_credentials
 from runtime_helpers import FakeClock
 
+from homelab_api.core import Namespace
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.home_assistant.bridge import MAX_STORED_TOPICS_LENGTH
 from homelab_autoscaler.home_assistant.broker import ACKNOWLEDGEMENT_TIMEOUT, Broker, BrokerError, Connection
 from homelab_autoscaler.home_assistant.discovery import Topics
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.home_assistant.ownership import REPLY_TIMEOUT, check_ownership
+from homelab_autoscaler.runtime import MergePatch, StopSignal
 from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.apiserver import Fault
 from kube_sandbox.net import free_port
@@ -133,14 +136,14 @@ def test_forged_messages_are_overwritten_and_their_cleanup_is_limited(lab, home,
     synchronize(home)
     assert len(stored & home.retained.keys()) == 3
 
-    for topic in [topic for topic in home.retained if lab.machine in topic or topic.endswith("/availability")]:
+    for topic in [topic for topic in home.retained if lab.machine in topic or topic.count("/") == 2]:
         genuine, seen = home.retained[topic], len(home.history)
         home.publish(topic, '{"forged": true}', retain=True)
         home.until(lambda expected=(topic, genuine), seen=seen: expected in home.history[seen:])
 
 
 def test_connection_fails_only_if_a_message_stays_unacknowledged(broker, home, tmp_path):
-    topics, clock, received = Topics("home", "homeassistant"), FakeClock(), []
+    topics, clock, received = Topics("home", "homeassistant", "uid"), FakeClock(), []
     connection = Connection(topics, clock, lambda *message: received.append(message), lambda: None)
     with connection.open(Broker(broker.host, broker.port, uses_tls=False, credentials=write_credentials(tmp_path))):
         home.until(lambda: connection.is_subscribed)
@@ -169,11 +172,11 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     home.until(lambda: home.state(POOL) and home.devices().keys() == {*names, lab.machine, POOL, "other"})
     controls = {"keep-on", "keep-off", "keep_off_hours", "last_command"}
     assert home.entities("a.b") == {"status", "reason", "power", "energy", *controls}
-    assert "reclaim" in home.entities(lab.machine)
+    assert "reclaim_config" in home.entities(lab.machine)
 
     client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))
     client.delete(Node, "a.b", namespace)
-    home.until(lambda: "a.b" not in home.devices() and "reclaim" not in home.entities(lab.machine))
+    home.until(lambda: "a.b" not in home.devices() and "reclaim_config" not in home.entities(lab.machine))
 
     assert bridge.stop() == 0
     home.until(lambda: not home.state("a-b"))
@@ -181,7 +184,7 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
         client.delete(Node, name, namespace)
     client.delete(Group, "pool", namespace)
     bridge.start()
-    home.until(lambda: home.devices().keys() == {lab.machine, "other"} and len(home.retained) == 4)
+    home.until(lambda: home.devices().keys() == {lab.machine, "other"} and len(home.retained) == 5)
 
 
 def test_idle_bridge_is_silent_until_home_assistant_or_the_broker_restarts(lab, broker, home, start_bridge):
@@ -234,7 +237,7 @@ def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, b
     configs = [json.loads(payload) for topic, payload in home.retained.items() if topic.endswith("/config")]
     ids = [entity["unique_id"] for config in configs for entity in config["components"].values() if len(entity) > 1]
     assert (len(configs), len(set(ids))) == (4, len(ids))
-    assert not [entry for entry in ids if "/a-b/" in entry and entry.endswith(("keep-on", "reclaim", "freeze"))]
+    assert not [entry for entry in ids if "/a-b/" in entry and entry.endswith(("keep-on", "keep-off", "_config"))]
     home.publish(f"homelab-autoscaler/a-b/machine_{lab.pool.namespace}_{lab.machine}/keep-on/set", "ON")
     bridges[1].until_logged("unknown switch")
     assert lab.pool.claims() == []
@@ -246,6 +249,53 @@ def test_two_clusters_share_a_broker_and_a_read_only_one_executes_nothing(lab, b
     login = ["-p", str(broker.port), "-u", "home-assistant", "-P", PASSWORDS["home-assistant"]]
     subprocess.run([*shlex.split(cleanup), "-h", "127.0.0.1", *login], capture_output=True, timeout=60, check=False)
     home.until(lambda: not home.retained)
+
+
+@pytest.mark.requirement("SEC-906")
+def test_copy_with_the_same_uids_stops_and_stays_stopped_while_the_original_restarts(lab, home, start_bridge):
+    original, port = start_bridge(), free_port()
+    home.until_state(lab.machine)
+    before = home.retained
+    copy = start_bridge("--namespace=default", f"--health-address=127.0.0.1:{port}")
+    copy.until_logged("homeAssistant.clusterName")
+    assert set(home.history) == set(before.items())
+    assert "not connected" not in original.log()
+
+    original.stop(signal.SIGKILL)
+    home.until(lambda: not home.state(lab.machine))
+    original.start()
+    home.until(lambda: home.retained == before)
+    assert (probe(port, "/readyz"), probe(port, "/healthz")) == (500, 200)
+
+
+@pytest.mark.requirement("SEC-906")
+def test_rebuilt_cluster_takes_the_topics_only_after_the_command_in_its_log(lab, broker, home, start_bridge):
+    owner = "homelab-autoscaler/home/owner"
+    stored = {owner: "another-uid", "homelab-autoscaler/home/pool_a_b/state": "{}"}
+    for topic, payload in stored.items():
+        home.publish(topic, payload, retain=True)
+    bridge, command = start_bridge("--cluster-name=home"), f"mosquitto_pub -r -n -t {owner}"
+    bridge.until_logged(command)
+    assert (bridge.stop(), home.history) == (0, list(stored.items()))
+
+    login = ["-p", str(broker.port), "-u", "home-assistant", "-P", PASSWORDS["home-assistant"]]
+    subprocess.run([*command.split(), "-h", "127.0.0.1", *login], timeout=60, check=True)
+    bridge.start()
+    home.until_state(lab.machine)
+    assert home.retained[owner] == lab.pool.client.get(Namespace, "kube-system").uid
+
+
+def test_availability_that_a_crash_left_online_does_not_stop_the_bridge(broker, home, tmp_path):
+    topics, clock, stop = Topics("home", "homeassistant", "uid"), FakeClock(), StopSignal()
+    home.publish(topics.availability, "online", retain=True)
+    address = Broker(broker.host, broker.port, uses_tls=False, credentials=write_credentials(tmp_path))
+    with ThreadPoolExecutor() as threads:
+        check = threads.submit(check_ownership, address, topics, clock, stop)
+        try:
+            home.until(lambda: (clock.step(REPLY_TIMEOUT / 600), check.done())[1])
+        finally:
+            stop.set()
+    assert check.exception() is None
 
 
 def test_all_namespaces_keeps_machines_with_the_same_name_apart(lab, world, home, start_bridge):

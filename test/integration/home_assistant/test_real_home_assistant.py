@@ -4,15 +4,17 @@ import asyncio
 import json
 import re
 import signal
-import time
+from functools import partial
 
 import aiohttp
 import pytest
 from devices.home_assistant import HomeAssistantProcess
-from home_assistant_bridge import PASSWORDS
+from home_assistant_bridge import PASSWORDS, Observer
 
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.keep_off import KeepOff
 
 pytestmark = [pytest.mark.home_assistant, pytest.mark.timeout(1500)]
@@ -25,13 +27,30 @@ class Home(HomeAssistantProcess):
         other = {"set_client_cert": False, "set_ca_cert": "off", "transport": "tcp"}
         dialog = {"broker": "127.0.0.1", "port": broker.port, **login, "other_settings": other}
         (folder / "mqtt.json").write_text(json.dumps(dialog))
-        super().__init__(folder, {"recorder": {}, "energy": {}, "config": {}})
+        super().__init__(folder, {"recorder": {}, "energy": {}, "config": {}, "intent": {}})
 
     def states(self):
         return {entity["entity_id"]: entity["state"] for entity in self.call("states")}
 
     def turn(self, position, entity_id):
         self.call(f"services/switch/turn_{position}", {"entity_id": entity_id})
+
+    def say(self, position, **slots):
+        """Handle the intent of a voice command, such as "turn off the office"."""
+        self.call("intent/handle", {"name": f"HassTurn{position.title()}", "data": slots, "assistant": "conversation"})
+
+    def exposed(self):
+        return set(self.ask("homeassistant/expose_entity/list")["exposed_entities"])
+
+    def move_devices_to_office(self):
+        """Return each kind of target that includes the devices."""
+        floor = self.ask("config/floor_registry/create", name="Upstairs")["floor_id"]
+        area = self.ask("config/area_registry/create", name="Office", floor_id=floor)["area_id"]
+        label = self.ask("config/label_registry/create", name="Computers")["label_id"]
+        devices = [device["id"] for device in self.ask("config/device_registry/list")]
+        for device in devices:
+            self.ask("config/device_registry/update", device_id=device, area_id=area, labels=[label])
+        return {"area_id": area}, {"floor_id": floor}, {"device_id": devices}, {"label_id": label}
 
     def ask(self, kind, **fields):
         """Send a WebSocket command, as the user interface does, and return its result."""
@@ -64,16 +83,18 @@ def home(tmp_path, broker):
     running.process.stop()
 
 
+def until_states(lab, home, expected):
+    try:
+        lab.pool.until(str(expected), lambda: all(home.states().get(key) == expected[key] for key in expected), 120)
+    except AssertionError as error:
+        raise AssertionError(home.states(), home.complaints()) from error
+
+
 def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, home, start_bridge):
     client, namespace, machine = lab.pool.client, lab.pool.namespace, lab.machine.replace("-", "_")
     keep_on, reclaim = f"switch.{machine}_keep_on", f"switch.{machine}_reclaim"
     status, energy, last_command = (f"sensor.{machine}_{name}" for name in ("status", "energy", "last_command"))
-
-    def until(expected):
-        try:
-            lab.pool.until(str(expected), lambda: all(home.states().get(key) == expected[key] for key in expected), 120)
-        except AssertionError as error:
-            raise AssertionError(home.states(), home.complaints()) from error
+    until = partial(until_states, lab, home)
 
     longest = ".".join(["x" * 31] * 2)
     lab.pool.create_slot(longest, "long")
@@ -130,45 +151,104 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     assert home.complaints() == []
 
 
-def test_keep_off_is_out_of_reach_of_area_floor_and_device_actions(lab, home, start_bridge):
+def announce_plain_switches(client, lab):
+    """Publish Reclaim and Freeze as version 0.2.0 did."""
+    topics = Topics("home", "homeassistant", "uid")
+    for device, name, switch in (
+        (f"machine_{lab.pool.namespace}_{lab.machine}", lab.machine, "reclaim"),
+        (f"pool_{lab.pool.namespace}_pool", "Pool pool", "freeze"),
+    ):
+        identifier = f"homelab-autoscaler/home/{device}"
+        entity = {"platform": "switch", "name": switch.title(), "unique_id": f"{identifier}/{switch}"}
+        config = {
+            "device": {"identifiers": [identifier], "name": name},
+            "origin": {"name": "Homelab Autoscaler"},
+            "components": {switch: {**entity, "command_topic": topics.command(device, switch)}},
+        }
+        client.publish(topics.config(device), json.dumps(config), retain=True)
+
+
+@pytest.mark.requirement("SEC-905")
+@pytest.mark.parametrize("installation", ["new", "upgraded"])
+def test_area_actions_and_voice_commands_reach_only_keep_on(lab, broker, home, start_bridge, installation):
+    machine, freeze = lab.machine.replace("-", "_"), "switch.pool_pool_freeze"
+    keep_on, reclaim, targets = f"switch.{machine}_keep_on", f"switch.{machine}_reclaim", None
+    with Observer(broker) as wire:
+        if installation == "upgraded":
+            announce_plain_switches(wire, lab)
+            until_states(lab, home, {reclaim: "unknown", freeze: "unknown"})
+            targets = home.move_devices_to_office()
+            home.say("off", area="Office", domain="switch")
+            wire.until(lambda: sorted(wire.commands) == ["freeze", "reclaim"])
+            assert home.exposed() == {reclaim, freeze}
+            wire.commands.clear()
+            keep_on = f"switch.office_{machine}_keep_on"  # The ID of a new entity starts with its area.
+        start_bridge("--cluster-name=home")
+        until_states(lab, home, {keep_on: "off", reclaim: "off", freeze: "off"})
+        for target in targets or home.move_devices_to_office():
+            home.call("services/number/set_value", {**target, "value": 0})
+            for action in ("switch/turn_on", "switch/toggle", "homeassistant/turn_off"):
+                home.call(f"services/{action}", target)
+        for slots in ({"area": "Office"}, {"floor": "Upstairs"}, {}):
+            home.say("off", domain="switch", **slots)
+        home.turn("on", reclaim)
+        until_states(lab, home, {reclaim: "on"})
+        assert wire.commands == ["keep-on"] * 15 + ["reclaim"]
+    assert (home.exposed(), home.complaints()) == ({keep_on}, [])
+
+
+@pytest.mark.requirement("SEC-905")
+def test_action_on_all_switches_changes_only_keep_on(lab, home, start_bridge):
+    client, namespace, machine = lab.pool.client, lab.pool.namespace, lab.machine.replace("-", "_")
+    keep_off = f"switch.{machine}_keep_off"
+    others = (keep_off, f"switch.{machine}_reclaim", "switch.pool_pool_freeze")
+
+    def records():
+        freeze = Freeze.read(client.get(Group, "pool", namespace))
+        return KeepOff.read(lab.slot), client.list(NodeReclaim, namespace).items, freeze
+
+    def turn_all(position):
+        before, logged = records(), bridge.log().count("turn_on")
+        home.turn(position, "all")
+        lab.pool.until("four commands are handled", lambda: bridge.log().count("turn_on") == logged + 4)
+        assert records() == before
+
+    bridge = start_bridge()
+    until_states(lab, home, dict.fromkeys(others, "off"))
+    turn_all("on")
+    assert len(lab.pool.claims()) == 1
+    home.turn("on", others)
+    until_states(lab, home, dict.fromkeys(others, "on"))
+    turn_all("off")
+
+
+def test_number_keeps_a_machine_off_for_hours(lab, home, start_bridge):
     machine = lab.machine.replace("-", "_")
     keep_on, keep_off = f"switch.{machine}_keep_on", f"switch.{machine}_keep_off"
-    hours = f"number.{machine}_keep_off_for"
-
-    def until(expected):
-        lab.pool.until(str(expected), lambda: expected.items() <= home.states().items(), 120)
-
-    def turn_all(position, target):
-        """Act on a target, and wait until the bridge has handled the command of one of its switches."""
-        before = home.call(f"states/sensor.{machine}_last_command")["attributes"].get("at")
-        time.sleep(1)  # That time has a resolution of one second.
-        home.call(f"services/switch/turn_{position}", target)
-        lab.pool.until(
-            "a command", lambda: home.call(f"states/sensor.{machine}_last_command")["attributes"].get("at") != before
-        )
-
+    hours, status = f"number.{machine}_keep_off_for", f"sensor.{machine}_status"
     lab.manager()
-    start_bridge(switches=("--switch=keep-on", "--switch=keep-off"))
-    until({keep_off: "off", hours: "0"})
-    floor = home.ask("config/floor_registry/create", name="Upstairs")["floor_id"]
-    area = home.ask("config/area_registry/create", name="Office", floor_id=floor)["area_id"]
-    device = home.ask("config/entity_registry/get", entity_id=keep_off)["device_id"]
-    home.ask("config/device_registry/update", device_id=device, area_id=area)
-    targets = ({"area_id": area}, {"floor_id": floor}, {"device_id": device})
-    for target in targets:
-        turn_all("on", target)
-    until({keep_on: "on", keep_off: "off", f"sensor.{machine}_status": "Ready"})
-
+    bridge = start_bridge()
+    until_states(lab, home, {keep_on: "off", keep_off: "off", hours: "0"})
+    home.turn("on", keep_on)
+    until_states(lab, home, {status: "Ready"})
     home.call("services/number/set_value", {"entity_id": hours, "value": 8})
-    until({keep_on: "off", keep_off: "on", hours: "8", f"sensor.{machine}_status": "Off"})
-    record = KeepOff.read(lab.slot)
-    for target in targets:
-        home.call("services/number/set_value", {**target, "value": 0})
-        turn_all("off", target)
-        turn_all("on", target)
-    assert (KeepOff.read(lab.slot), record.by, lab.commands) == (record, "Home Assistant", ["on", "off"])
+    until_states(lab, home, {keep_on: "off", keep_off: "on", hours: "8", status: "Off"})
+    home.turn("on", keep_on)
+    bridge.until_logged("Turn off the switch Keep off first")
+    assert (KeepOff.read(lab.slot).by, lab.commands) == ("Home Assistant", ["on", "off"])
     home.call("services/number/set_value", {"entity_id": hours, "value": 0})
-    until({keep_off: "off"})
+    until_states(lab, home, {keep_off: "off"})
     home.turn("on", keep_off)
-    until({keep_off: "on", hours: "unknown"})
+    until_states(lab, home, {keep_off: "on", hours: "unknown"})
     assert home.complaints() == []
+
+
+@pytest.mark.requirement("SEC-906")
+def test_copy_of_the_cluster_leaves_the_devices_alone(lab, home, start_bridge):
+    keep_on = f"switch.{lab.machine.replace('-', '_')}_keep_on"
+    original = start_bridge()
+    until_states(lab, home, {keep_on: "off"})
+    start_bridge("--namespace=default").until_logged("Set the Helm value homeAssistant.clusterName")
+    home.turn("on", keep_on)
+    until_states(lab, home, {keep_on: "on"})
+    assert ("not connected" in original.log(), home.complaints()) == (False, [])

@@ -8,6 +8,7 @@ from harness.builders import Builders, timestamp_at
 
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.cli.__main__ import main
+from homelab_autoscaler.home_assistant.commands import Command, reject_action_on_all_switches
 from homelab_autoscaler.home_assistant.devices import DeviceReader, HomeAssistantDevice, Switch
 from homelab_autoscaler.home_assistant.discovery import Topics, device_messages
 from homelab_autoscaler.settings import Settings
@@ -29,13 +30,36 @@ def test_ids_are_valid_in_discovery_topics_and_do_not_collide():
         HomeAssistantDevice(target, {"status": None}, {})
         for target in (*slots, Builders.slot("p"), Builders.group("p"))
     ]
-    clusters = [Topics(name, "homeassistant") for name in ("home", "home-machine")]
+    clusters = [Topics(name, "homeassistant", "uid") for name in ("home", "home-machine")]
     messages = [device_messages(topics, device, None) for topics in clusters for device in devices]
     assert len({topic for entry in messages for topic in entry}) == 2 * len(messages)
     configs = {topic: json.loads(entry[topic]) for entry in messages for topic in entry if topic.endswith("/config")}
     assert all(re.fullmatch(r"homeassistant/device/[\w-]+/[\w-]+/config", topic) for topic in configs)
     assert len({config["components"]["status"]["unique_id"] for config in configs.values()}) == len(messages)
     assert sum(map(clusters[0].describes_own_device, configs)) == len(devices)
+
+
+@pytest.mark.requirement("SEC-905")
+def test_every_control_except_keep_on_has_a_category():
+    device, topics = HomeAssistantDevice(Builders.slot(), {}, dict.fromkeys(Switch, False)), Topics("a", "b", "uid")
+    entities = json.loads(device_messages(topics, device, None)[topics.config(device.id)])["components"].values()
+    assert [one["name"] for one in entities if "command_topic" in one and "entity_category" not in one] == ["Keep on"]
+
+
+@pytest.mark.requirement("SEC-905")
+@pytest.mark.parametrize(
+    ("payloads", "rejected"),
+    [
+        ({"keep-on": b"OFF", "reclaim": b"OFF", "freeze": b"OFF"}, ["reclaim", "freeze"]),
+        ({"keep-on": b"OFF", "reclaim": b"ON", "freeze": b"ON"}, []),
+        ({"reclaim": b"ON"}, []),
+    ],
+)
+def test_commands_are_rejected_only_if_several_kinds_of_switch_all_get_the_same(payloads, rejected):
+    device = read(Builders.slot())
+    commands = [Command.parse(device, Switch(key), payloads[key], retained=False, received_at=0) for key in payloads]
+    checked = reject_action_on_all_switches(commands, set(map(Switch, payloads)))
+    assert [command.switch for command in checked if command.turn_on is None] == rejected
 
 
 @pytest.mark.parametrize("call", list(Call))
