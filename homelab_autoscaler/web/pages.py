@@ -7,6 +7,7 @@ handlers exist only while a client has an event stream open.
 
 from __future__ import annotations
 
+import asyncio
 import json
 import secrets
 import threading
@@ -26,8 +27,8 @@ from homelab_autoscaler.web.controls.menus import Menu, build_menu, overview_men
 from homelab_autoscaler.web.controls.targets import MachineTarget, PoolTarget, ScheduleTarget
 from homelab_autoscaler.web.layout import Page
 from homelab_autoscaler.web.rendering import render
-from homelab_autoscaler.web.streams import MAX_STREAMS, EventStreams, encode_event
-from homelab_autoscaler.web.visibility import VisibleData, visible_data, visible_namespace
+from homelab_autoscaler.web.streams import MAX_STREAMS, RELOAD, EventStreams, encode_event
+from homelab_autoscaler.web.visibility import VisibleData, no_readable_pool, visible_data, visible_namespace
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -137,6 +138,8 @@ class OverviewPage:
 
     def _render(self) -> None:
         visible = visible_data(self._source, self._user)
+        if not visible.may_stream:
+            self._publish(RELOAD)
         report = self._reporter.report(visible.snapshot)
         data: dict[str, object] = {}
         fragments: dict[str, Markup] = {}
@@ -238,8 +241,11 @@ class LiveOverviews:
         return Page("Machines", self._overview_of(user).page(must_be_current=must_be_current))
 
     async def stream(self, request: web.Request) -> web.StreamResponse:
-        """Stream the current revision number of the user's overview, and then every change."""
-        overview = self._overview_of(current_user(request))
+        """Stream the current revision number of the user's overview, and then every change. Raises RequestError."""
+        user = current_user(request)
+        if not (await asyncio.to_thread(visible_data, self._source, user)).may_stream:
+            raise no_readable_pool()
+        overview = self._overview_of(user)
         return await self._streams.serve(request, overview, overview.revision_event)
 
     def _overview_of(self, user: User) -> OverviewPage:

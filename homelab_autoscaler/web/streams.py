@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from aiohttp import web
 
-from homelab_autoscaler.web.auth import is_authorized
+from homelab_autoscaler.web.auth import current_user, is_authorized
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -20,6 +20,8 @@ T = TypeVar("T")
 
 MAX_STREAMS: Final = 32
 """Half of the server's connections, so that open event streams leave enough of them for page loads."""
+MAX_STREAMS_PER_USER: Final = 8
+"""All tabs of a browser share one stream."""
 RETRY_AFTER: Final = 15
 """Seconds after which a rejected client may try again."""
 MAX_QUEUED_EVENTS: Final = 64
@@ -38,7 +40,7 @@ def encode_event(name: str, data: str) -> bytes:
 
 
 RELOAD: Final = encode_event("reload", "reload")
-"""The last event for a client that has fallen behind."""
+"""The last event for a client that has fallen behind or may no longer read anything. It ends the stream."""
 
 
 class EventStreams(Generic[T]):
@@ -52,6 +54,7 @@ class EventStreams(Generic[T]):
         self._on_change = on_change
         self._lock = threading.Lock()
         self._queues: dict[EventQueue, tuple[T | None, asyncio.AbstractEventLoop]] = {}
+        self._usernames: list[str] = []  # One entry for each stream. Only the event loop uses it.
 
     @property
     def has_clients(self) -> bool:
@@ -68,6 +71,12 @@ class EventStreams(Generic[T]):
         self, request: web.Request, topic: T | None = None, first_event: Callable[[], bytes] = lambda: _KEEPALIVE
     ) -> web.StreamResponse:
         """Send `first_event()` and then the topic's events, until the client disconnects or loses its permission."""
+        username = current_user(request).name  # Not the key, which differs for each token of a user.
+        if username and self._usernames.count(username) >= MAX_STREAMS_PER_USER:
+            raise web.HTTPTooManyRequests(
+                text=f"You already have {MAX_STREAMS_PER_USER} open event streams. Close one, and try again.\n",
+                headers={"Retry-After": str(RETRY_AFTER)},
+            )
         if len(self._queues) >= MAX_STREAMS:
             raise web.HTTPServiceUnavailable(
                 text=f"The limit of {MAX_STREAMS} open event streams is reached. Try again later.\n",
@@ -77,6 +86,7 @@ class EventStreams(Generic[T]):
         queue = EventQueue()
         with self._lock:
             self._queues[queue] = (topic, asyncio.get_running_loop())
+        self._usernames.append(username)
         try:
             self._on_change()
             chunk: bytes | None = first_event()  # Called after subscribing, so that no change is missed.
@@ -86,6 +96,7 @@ class EventStreams(Generic[T]):
                     await response.write(chunk)
                     chunk = await queue.get()
         finally:
+            self._usernames.remove(username)
             with self._lock:
                 del self._queues[queue]
             self._on_change()
@@ -104,16 +115,17 @@ class EventQueue:
 
     def __init__(self) -> None:
         self._events: deque[bytes] = deque()
-        self._overflowed = False
+        self._has_ended = False
         self._added = asyncio.Event()
 
     def put(self, events: bytes) -> None:
         """Add encoded events. Call this only on the event loop."""
-        if self._overflowed:
+        if self._has_ended:
             return
-        if len(self._events) >= MAX_QUEUED_EVENTS or sum(map(len, self._events)) >= MAX_QUEUED_BYTES:
+        is_full = len(self._events) >= MAX_QUEUED_EVENTS or sum(map(len, self._events)) >= MAX_QUEUED_BYTES
+        if is_full or events == RELOAD:
             self._events = deque([RELOAD])
-            self._overflowed = True
+            self._has_ended = True
         else:
             self._events.append(events)
         self._added.set()
@@ -121,7 +133,7 @@ class EventQueue:
     async def get(self) -> bytes | None:
         """Return the next events, a keepalive comment after an idle period, or None at the end of the stream."""
         if not self._events:
-            if self._overflowed:
+            if self._has_ended:
                 return None
             self._added.clear()
             with suppress(TimeoutError):

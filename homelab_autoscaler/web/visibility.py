@@ -38,17 +38,19 @@ class VisibleData:
         snapshot: Its nodes and pods are not restricted, because reports only use them for the slots' states.
         events: Newest first. None if events could not be listed.
         is_denied: There are machines or pools, but the user may read none of them.
+        may_stream: The user may read a pool or, if there is none, all namespaces.
     """
 
     namespaces: frozenset[str]
     snapshot: PoolSnapshot
     events: list[RecentEvent] | None
     is_denied: bool
+    may_stream: bool
 
     def require_access(self) -> None:
         """Raise RequestError if the user may read none of the pools. Empty totals would look like real values."""
         if self.is_denied:
-            raise RequestError(HTTPStatus.FORBIDDEN, f"You may not read any pool. {_ASK_FOR_ACCESS} in its namespace.")
+            raise no_readable_pool()
 
 
 def visible_data(source: DataSource, user: User) -> VisibleData:
@@ -62,6 +64,7 @@ def visible_data(source: DataSource, user: User) -> VisibleData:
         snapshot if used <= namespaces else _restrict(snapshot, namespaces),
         events and [event for event in events if event.namespace in namespaces],
         is_denied=bool(used) and used.isdisjoint(namespaces),
+        may_stream=not used.isdisjoint(namespaces) if used else user.may_read(""),
     )
 
 
@@ -77,6 +80,11 @@ def visible_namespace(source: DataSource, user: User, namespace: str) -> PoolSna
     snapshot = snapshot_from_cache(source.cache, source.clock.now())
     others = frozenset(filter(user.may_read, {slot.namespace for slot in snapshot.slots}))
     return _restrict(snapshot, others | {namespace})
+
+
+def no_readable_pool() -> RequestError:
+    """Return the error for a user who may read nothing."""
+    return RequestError(HTTPStatus.FORBIDDEN, f"You may not read any pool. {_ASK_FOR_ACCESS} in its namespace.")
 
 
 def not_found(noun: str, namespace: str, name: str) -> RequestError:

@@ -2,11 +2,14 @@
 
 import pytest
 from http_helpers import open_response
+from installed.cluster import ROOT
 from sample_homelab import API_VERSION
-from web_site import EVERYTHING, RBAC, READ, WebClient, create_user
+from web_site import EVERYTHING, RBAC, READ, WebClient, create_user, serve_with_sign_in
 
 from homelab_autoscaler.web.auth.user import Reviewer
 from homelab_autoscaler.web.controls.table import CONTROLS
+from homelab_autoscaler.web.streams import RELOAD
+from kube_sandbox.testing.backends import control_plane_from_env
 
 pytestmark = pytest.mark.any_control_plane
 
@@ -76,11 +79,27 @@ def test_user_who_loses_their_role_is_told_which_role_they_need(homelab, port, n
     monkeypatch.setattr("homelab_autoscaler.web.auth.user.REVIEW_CACHE_SECONDS", 0)
     user = WebClient(port, create_user(homelab.plane, "former", READ))
     assert "rack-1" in user.get("/dashboard").text
-    homelab.remove("RoleBinding", "former", f"{RBAC}/v1")
-    homelab.plane.eventually(lambda: user.get("/dashboard").status == 403, "the denial")
-    for path in ("/dashboard", "/api/v1/summary", "/api/v1/pool"):
+    with open_response(port, "/dashboard/stream", user.headers) as stream:
+        homelab.remove("RoleBinding", "former", f"{RBAC}/v1")
+        homelab.plane.eventually(lambda: user.get("/dashboard").status == 403, "the denial")
+        homelab.set_problem_condition("rack-5", "causes a refresh", "Exhausted")
+        assert stream.read().endswith(RELOAD)
+    for path in ("/dashboard", "/dashboard/stream", "/api/v1/summary", "/api/v1/pool"):
         response = user.get(path)
         assert (response.status, "homelab-autoscaler-viewer" in response.text) == (403, True)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SEC-219")
+def test_stream_needs_a_role_also_before_the_first_pool_exists():
+    with control_plane_from_env() as plane:
+        plane.install_crds(ROOT / "config/crd/bases")
+        plane.client.create("/api/v1/namespaces", {"metadata": {"name": "homelab"}})
+        with serve_with_sign_in(plane) as port:
+            for name, namespace, status in (("tenant", "default", 403), ("admin", None, 200)):
+                user = WebClient(port, create_user(plane, name, READ, namespace=namespace))
+                with open_response(port, "/dashboard/stream", user.headers) as stream:
+                    assert stream.status == status
 
 
 def test_viewer_sees_commands_instead_of_buttons_and_cannot_act(homelab, port, alice):
