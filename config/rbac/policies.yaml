@@ -60,6 +60,7 @@ spec:
       - UPDATE
       resources:
       - events
+      - serviceaccounts/token
       scope: '*'
   matchConditions:
   - name: is-operator
@@ -118,6 +119,10 @@ spec:
   - expression: '!(request.resource.resource in [''events'']) || ([variables.old, variables.new].all(event, event
       == null || has(event.reportingComponent) && event.reportingComponent == ''homelab-autoscaler''))'
     message: the operator can write only its own events
+    reason: Forbidden
+  - expression: '!(request.resource.resource in [''serviceaccounts'']) || (variables.new.spec.expirationSeconds
+      <= 600)'
+    message: the operator can request a token for at most 600 seconds
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -291,6 +291,8 @@ FREEZE_PERMISSIONS: Final = (Permission(PermissionScope.POOLS, _INFRA_GROUP, "gr
 
 WEB_ACCOUNT: Final = "homelab-autoscaler-web-actions"
 """The ServiceAccount that acts for the users of a forward-auth proxy. No pod uses it."""
+WEB_TOKEN_SECONDS: Final = 600
+"""The lifetime of its tokens, which is the shortest that Kubernetes allows."""
 WEB_ACCOUNT_PERMISSIONS: Final = (
     *ACTION_READ_PERMISSIONS,
     *CLAIM_PERMISSIONS,
@@ -308,7 +310,7 @@ HOME_ASSISTANT_ACCOUNT: Final = "homelab-autoscaler-home-assistant"
 """The name of the Home Assistant bridge's ServiceAccount and Deployment, and the prefix of its role names."""
 HOME_ASSISTANT_CLUSTER_PERMISSIONS: Final = (
     Permission(PermissionScope.CLUSTER, "", "nodes", ("list", "watch"), "explain the status of a machine"),
-    Permission(PermissionScope.CLUSTER, "", "namespaces", ("get",), "the cluster's default name", ("kube-system",)),
+    Permission(PermissionScope.CLUSTER, "", "namespaces", ("get",), "identify the cluster", ("kube-system",)),
 )
 HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
     "read": tuple(replace(entry, verbs=(*entry.verbs, "watch")) for entry in ACTION_READ_PERMISSIONS),

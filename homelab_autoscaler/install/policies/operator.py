@@ -15,6 +15,7 @@ from homelab_autoscaler.install.permissions import (
     CERTIFICATE_SECRETS,
     CLUSTER_API_PERMISSIONS,
     LEADER_LEASE,
+    WEB_TOKEN_SECONDS,
     WEB_UI_SERVICE,
 )
 from homelab_autoscaler.install.policies.builder import (
@@ -79,6 +80,10 @@ def fields_policy(install: InstallNamespaces) -> Policy:
             f" || has(event.reportingComponent) && event.reportingComponent == '{MANAGER}')",
             "the operator can write only its own events",
         ),
+        ("serviceaccounts",): require(
+            f"variables.new.spec.expirationSeconds <= {WEB_TOKEN_SECONDS}",
+            f"the operator can request a token for at most {WEB_TOKEN_SECONDS} seconds",
+        ),
     }
     return Policy(
         name=FIELDS_POLICY,
@@ -87,7 +92,7 @@ def fields_policy(install: InstallNamespaces) -> Policy:
             resource_rule("", "pods", operations=["UPDATE"]),
             resource_rule(names.GROUP, "groups", "nodes", operations=["UPDATE"]),
             resource_rule(fivespot.GROUP, "scheduledmachines", operations=["UPDATE"]),
-            resource_rule("", "events"),
+            resource_rule("", "events", "serviceaccounts/token"),
         ],
         conditions={"is-operator": is_operator(install)},
         variables={"old": "dyn(oldObject)", "new": "dyn(object)"},

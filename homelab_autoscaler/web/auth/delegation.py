@@ -15,7 +15,7 @@ from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.actions.access import Access, required_access
-from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS
+from homelab_autoscaler.install.permissions import WEB_ACCOUNT, WEB_ACCOUNT_PERMISSIONS, WEB_TOKEN_SECONDS
 from homelab_autoscaler.install.policies.users import FORCE, RECLAIM
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.web.auth.tokens import ClusterUser
@@ -27,8 +27,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client.request import RequestInfo
     from homelab_autoscaler.web.auth.tokens import ClusterAccess
 
-_TOKEN_SECONDS: Final = 600
-"""The shortest lifetime that Kubernetes allows."""
 _ANNOTATIONS_WITHOUT_FORCE: Final = frozenset(
     {names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER_FROM, names.ANNOTATION_END_REASON}
 )
@@ -55,7 +53,7 @@ def delegated_client(cluster: ClusterAccess, namespace: str, subject: JsonObject
     Raises:
         ApiError: The API server issued no token for the ServiceAccount in `namespace`.
     """
-    client = cluster.client_for(cluster.reviewer.client.request_token(namespace, WEB_ACCOUNT, _TOKEN_SECONDS))
+    client = cluster.client_for(cluster.reviewer.client.request_token(namespace, WEB_ACCOUNT, WEB_TOKEN_SECONDS))
 
     def authorize(request: RequestInfo, body: Any) -> None:
         for needed in _needed_access(client, request, body):

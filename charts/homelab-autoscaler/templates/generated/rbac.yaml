@@ -908,6 +908,7 @@ spec:
           - UPDATE
         resources:
           - events
+          - serviceaccounts/token
         scope: '*'
   validations:
     - expression: '!(request.resource.resource in [''validatingwebhookconfigurations'']) || (dyn(object.metadata).all(key, key in [''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && has(variables.new.webhooks) && variables.new.webhooks.map(w, w.name) == variables.old.webhooks.map(w, w.name) && variables.new.webhooks.all(hook, variables.new.webhooks.filter(w, w.name == hook.name)[0].all(key, key in [''clientConfig''] || key in variables.old.webhooks.filter(w, w.name == hook.name)[0] && variables.old.webhooks.filter(w, w.name == hook.name)[0][key] == variables.new.webhooks.filter(w, w.name == hook.name)[0][key]) && variables.old.webhooks.filter(w, w.name == hook.name)[0].all(key, key in [''clientConfig''] || key in variables.new.webhooks.filter(w, w.name == hook.name)[0]) && hook.clientConfig.all(key, key in [''caBundle''] || key in variables.old.webhooks.filter(w, w.name == hook.name)[0].clientConfig && variables.old.webhooks.filter(w, w.name == hook.name)[0].clientConfig[key] == hook.clientConfig[key]) && variables.old.webhooks.filter(w, w.name == hook.name)[0].clientConfig.all(key, key in [''caBundle''] || key in hook.clientConfig)))'
@@ -924,6 +925,9 @@ spec:
       reason: Forbidden
     - expression: '!(request.resource.resource in [''events'']) || ([variables.old, variables.new].all(event, event == null || has(event.reportingComponent) && event.reportingComponent == ''homelab-autoscaler''))'
       message: 'the operator can write only its own events'
+      reason: Forbidden
+    - expression: '!(request.resource.resource in [''serviceaccounts'']) || (variables.new.spec.expirationSeconds <= 600)'
+      message: 'the operator can request a token for at most 600 seconds'
       reason: Forbidden
   variables:
     - expression: 'dyn(oldObject)'
