@@ -243,7 +243,7 @@ _TEXT_REPLACEMENTS = {
     "=Remote-User": "={{ .Values.webUI.forwardAuth.userHeader }}",
     "=Remote-Groups": "={{ .Values.webUI.forwardAuth.groupsHeader }}",
     "--web-groups-separator=,": "--web-groups-separator={{ .Values.webUI.forwardAuth.groupsSeparator }}",
-    "--web-name-prefix=": "--web-name-prefix={{ .Values.webUI.forwardAuth.namePrefix }}",
+    "--web-name-prefix=web:": "--web-name-prefix={{ .Values.webUI.forwardAuth.namePrefix }}",
     "--notify-format=json": "--notify-format={{ .Values.notifications.format }}",
 }
 """Substrings to replace in every string, in this order."""

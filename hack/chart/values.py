@@ -207,8 +207,8 @@ VALUES = (
     ),
     ChartValue(
         "webUI.forwardAuth.namePrefix",
-        "",
-        "Prefix for the proxy's usernames and groups in RBAC, for example `web:`. Keeps them apart from other users.",
+        "web:",
+        "Prefix for the proxy's usernames and groups in RBAC. If it is empty, the proxy can name your administrators.",
         {"pattern": "^[-A-Za-z0-9.:/#_]*$", "not": {"pattern": "^system:"}},
     ),
     ChartValue(

@@ -12,9 +12,9 @@ import yaml
 from browser_helpers import DESKTOP, PHONE, assert_usable, expect, launch_chromium
 from doc_snippets import documented_commands
 from harness.schedule import ALWAYS_CLOSED
-from installed.cluster import OPERATOR_NAMESPACE, ROOT
+from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
 from installed.secured import SecuredCluster
-from installed.web import PROXY_SECRET, CookieClient, nginx
+from installed.web import CARELESS, PROXY_SECRET, CookieClient, nginx
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
@@ -76,7 +76,7 @@ class Site:
 
     def create_user(self, name, *roles, **options):
         """Return the Kubernetes username."""
-        username = name
+        username = f"web:{name}"
         if self.mode == "token":
             self.cluster.client.create_json(ServiceAccount, {"metadata": {"name": name}}, "default")
             self.tokens[name] = self.cluster.client.request_token("default", name, 3600)
@@ -275,6 +275,26 @@ def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
     act(site, neighbour, api("pools", "neighbour", "freeze", "cellar"), {"for": "1h"})
 
 
+@pytest.mark.requirement("SEC-219")
+def test_streams_need_a_role_and_are_limited_for_each_user(site):
+    nobody, greedy, viewer = site.sign_in("nobody"), site.sign_in("greedy", "viewer"), site.sign_in("vera", "viewer")
+    with contextlib.ExitStack() as streams:
+
+        def open_streams(browser, count):
+            return [streams.enter_context(browser.open("/dashboard/stream")).status for _ in range(count)]
+
+        assert open_streams(nobody, 32) == [403] * 32
+        assert open_streams(greedy, 32) == [200] * 8 + [429] * 24
+        # Another token, or other groups, do not make another user.
+        headers = {SECRET_HEADER: PROXY_SECRET, "Remote-User": "greedy", "Remote-Groups": "other"}
+        if site.mode == "token":
+            headers = {"Authorization": f"Bearer {site.cluster.client.request_token('default', 'greedy', 600)}"}
+        assert open_streams(CookieClient(site.backend_port, headers), 1) == [429]
+        assert open_streams(viewer, 1) == [200]
+        streams.close()
+        site.cluster.pool().until("closed streams no longer count", lambda: open_streams(greedy, 1) == [200])
+
+
 @pytest.fixture
 def chromium():
     """A browser for one test. Playwright occupies this thread's event loop, which starting a cluster needs."""
@@ -369,7 +389,7 @@ def test_cookie_of_the_longest_token_passes_nginx(site):
 def test_forged_proxy_headers_are_rejected(site):
     machine, secret = site.add_machine("forged"), (SECRET_HEADER, PROXY_SECRET)
     site.create_user("root", "admin")
-    binding = (f"--clusterrole={ROLE('operator')}", "--group=family", f"--namespace={POOLS_NAMESPACE}")
+    binding = (f"--clusterrole={ROLE('operator')}", "--group=web:family", f"--namespace={POOLS_NAMESPACE}")
     site.cluster.kubectl("create", "rolebinding", "family", *binding)
     root, path = ("Remote-User", "root"), api("machines", machine, "claim")
     for status, headers in (
@@ -396,6 +416,28 @@ def test_forged_proxy_headers_are_rejected(site):
     assert (
         CookieClient(site.backend_port, {"Authorization": f"Bearer {token}"}).request("/api/v1/summary").status == 200
     )
+
+
+@pytest.mark.requirement("SEC-214")
+@only_in("forward-auth")
+def test_names_from_the_proxy_do_not_get_the_roles_of_cluster_users(site):
+    subjects = ("--group=kubeadm:cluster-admins", "--user=kubernetes-admin", "--group=web:admins")
+    site.cluster.kubectl("create", "clusterrolebinding", "admins", "--clusterrole=cluster-admin", *subjects)
+    path = CARELESS + api("machines", site.add_machine("prefixed"), "claim")
+    act(site, CookieClient(site.proxy.port, {"Remote-Groups": "admins"}, login="guest"), path)  # The remaining risk.
+    for login, groups in (("guest", "kubeadm:cluster-admins"), ("kubernetes-admin", "guests")):
+        browser = CookieClient(site.proxy.port, {"Remote-Groups": groups}, login=login)
+        assert (browser.page(f"{CARELESS}/dashboard").status, browser.post_json(path).status) == (403, 403)
+
+
+@pytest.mark.requirement("SEC-215")
+def test_operator_gets_only_ten_minute_tokens_of_the_shared_service_account(cluster):
+    operator = cluster.plane.api(MANAGER_USER)
+    path = f"/api/v1/namespaces/{OPERATOR_NAMESPACE}/serviceaccounts/{WEB_ACCOUNT}/token"
+    assert operator.create(path, {"spec": {"expirationSeconds": 600}})["status"]["token"]
+    for seconds in (None, 601, 10 * 365 * 86400):
+        response = operator.request("POST", path, body={"spec": {"expirationSeconds": seconds}})
+        assert (response.status, "at most 600 seconds" in str(response.body)) == (403, True)
 
 
 @pytest.mark.requirement("SEC-211")

@@ -26,7 +26,7 @@ patches:
         value: --web-groups-separator=,
       - op: add
         path: /spec/template/spec/containers/0/args/-
-        value: --web-name-prefix=
+        value: "--web-name-prefix=web:"
       - op: add
         path: /spec/template/spec/containers/0/volumeMounts/-
         value: {name: web-proxy, mountPath: /etc/web-proxy, readOnly: true}

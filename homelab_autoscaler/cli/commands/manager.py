@@ -161,7 +161,7 @@ def manager(
         str, _advanced("NAME", "The proxy's header with the groups. Empty ignores groups.")
     ] = "Remote-Groups",
     web_groups_separator: Annotated[str, _advanced("CHARACTER", "Separates the groups in that header.")] = ",",
-    web_name_prefix: Annotated[str, _advanced("TEXT", "A prefix for the proxy's usernames and groups.")] = "",
+    web_name_prefix: Annotated[str, _advanced("TEXT", "A prefix for the proxy's usernames and groups.")] = "web:",
     autoscaler: Annotated[
         str,
         _advanced(

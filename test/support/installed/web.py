@@ -21,6 +21,8 @@ from kube_sandbox.net import free_port
 from kube_sandbox.testing.sync import eventually
 
 PROXY_SECRET = "0123456789abcdef" * 4
+CARELESS = "/careless"
+"""Below this path, nginx passes on the groups header of the client."""
 _NGINX = """
 daemon off; master_process off; pid nginx.pid; error_log error.log;
 events {}
@@ -33,6 +35,7 @@ http {
     server {
         listen 127.0.0.1:%(port)d ssl;
         %(location)s
+        %(careless_location)s
         location = /auth {
             internal;
             proxy_pass_request_body off;
@@ -65,7 +68,10 @@ def nginx(folder, backend_port, *, forward_auth):
     documented = code_blocks("guides/web-ui-access.md", "nginx")[0].replace("SECRET", PROXY_SECRET)
     ports = {"port": free_port(), "other_port": free_port()}
     location = documented if forward_auth else _WITHOUT_FORWARD_AUTH
-    (folder / "nginx.conf").write_text(_NGINX % {**ports, "backend": backend_port, "location": location})
+    careless = location.replace("location /", f"location {CARELESS}/").replace("//web-ui", "//web-ui/")
+    careless = careless.replace("proxy_set_header Remote-Groups $groups;", "")
+    values = {**ports, "backend": backend_port, "location": location, "careless_location": careless}
+    (folder / "nginx.conf").write_text(_NGINX % values)
     with subprocess.Popen(["/usr/sbin/nginx", "-p", folder, "-c", "nginx.conf", "-e", "error.log"]) as process:
 
         def is_listening():
