@@ -146,8 +146,13 @@ def read_state(send: Callable[[str], str], name: str, login: Sequence[str] = ())
     # A calibration runs on battery although there is mains power. A low battery is a risk in any case.
     is_harmless_test = "CAL" in flags and not low_battery
     on_battery = not is_harmless_test if "OB" in flags else low_battery and not has_mains
-    charge = _parse_charge(_read_variable(send, name, "battery.charge"))
-    return Reading(on_battery=on_battery, low_battery=low_battery, forced_shutdown=forced_shutdown, charge=charge)
+    return Reading(
+        on_battery=on_battery,
+        discharging="DISCHRG" in flags and "CAL" not in flags and not on_battery,
+        low_battery=low_battery,
+        forced_shutdown=forced_shutdown,
+        charge=_parse_charge(_read_variable(send, name, "battery.charge")),
+    )
 
 
 def _read_variable(send: Callable[[str], str], name: str, variable: str) -> str:

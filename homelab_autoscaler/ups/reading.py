@@ -18,12 +18,14 @@ class Reading:
 
     Attributes:
         on_battery: Mains power has failed.
+        discharging: The UPS reports both mains power and a discharge. Some models do that on battery.
         low_battery: The UPS reports that its battery is low.
         forced_shutdown: The UPS is about to turn its outlets off.
         charge: The charge in percent, from 0 to 100, or None if the UPS does not report it.
     """
 
     on_battery: bool = False
+    discharging: bool = False
     low_battery: bool = False
     forced_shutdown: bool = False
     charge: int | None = None

@@ -71,7 +71,7 @@ def _outlook(spec: Ups, status: UpsStatus, result: Reading | ReadFailure) -> str
     waits = [f"at {format_time(at)} at the earliest"]
     if spec.resume_above_charge and result.charge is not None:
         waits.append(f"once the charge is at least {spec.resume_above_charge}%")
-    if result.low_battery:
+    if result.low_battery and status.low_while_charged_since is None:
         waits.append("once the battery is no longer low")
     return f"It resumes {', '.join(waits)}"
 

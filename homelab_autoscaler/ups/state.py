@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import UpsState, UpsStatus
 from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.future_times import rewound_fields
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.ups.reading import ReadFailure
 
@@ -20,6 +23,12 @@ if TYPE_CHECKING:
 _FULL: Final = 100
 _CHARGE_STEP: Final = 5
 """On mains power, a smaller change of the charge is not worth a status write."""
+_DISCHARGED: Final = 50
+"""Below this charge, a discharge on mains power is taken for a power cut, unless `shedBelowCharge` is set."""
+_CHARGED: Final = 95
+_STUCK_AFTER: Final = timedelta(minutes=30)
+"""How long a charged UPS on mains power has to report a low battery before that flag counts as stuck."""
+_SHED_STATES: Final = frozenset({UpsState.SHEDDING, UpsState.RECOVERING})
 
 
 def next_status(
@@ -32,20 +41,25 @@ def next_status(
     spec, now = group.spec.ups, now.replace(microsecond=0)
     assert spec is not None
     status = group.status.ups or UpsStatus()
-    if status.since is None or status.since > now:  # The clock was set back.
-        status = status.model_copy(update={"since": now})
+    status = status.model_copy(update={"since": status.since or now} | rewound_fields(status, now))
     if isinstance(result, ReadFailure):
-        status = status.model_copy(update={"unreachable_since": status.unreachable_since or now})
+        status = status.model_copy(
+            update={"unreachable_since": status.unreachable_since or now, "low_while_charged_since": None}
+        )
         if _is_resume_requested(group):
             return _enter(status, UpsState.UNKNOWN, now)
         return _enter(status, UpsState.SHEDDING, now) if _has_passed(sheds_at(spec, status), now) else status
+    result = replace(result, on_battery=_is_on_battery(spec, result))
     # The battery may have run out while the operator was down. The pool then has to recover as if it had been shed.
     if _has_passed(sheds_at(spec, status), now) or (has_lost_machine and not result.on_battery):
         status = _enter(status, UpsState.SHEDDING, now)
     status = _enter(status, _state_for(spec, status.state, result), now)
+    is_suspect = status.state is UpsState.RECOVERING and result.low_battery and (result.charge or 0) >= _CHARGED
+    low_since = (status.low_while_charged_since or now) if is_suspect else None
+    status = status.model_copy(update={"low_while_charged_since": low_since})
     if _has_passed(sheds_at(spec, status), now):
         status = _enter(status, UpsState.SHEDDING, now)
-    elif _has_passed(resumes_at(spec, status), now) and _is_charged(spec, result):
+    elif _has_passed(resumes_at(spec, status), now) and _is_charged(spec, status, result):
         status = _enter(status, UpsState.MAINS, now)
     charge = _charge_to_store(group.status.ups, status.state, result.charge)
     return status.model_copy(update={"charge": charge, "unreachable_since": None})
@@ -58,7 +72,10 @@ def sheds_at(spec: Ups, status: UpsStatus) -> datetime | None:
 
 def resumes_at(spec: Ups, status: UpsStatus) -> datetime | None:
     """Return when a recovering pool resumes at the earliest, or None in any other state."""
-    return status.since + spec.resume_after if status.state is UpsState.RECOVERING and status.since else None
+    if status.state is not UpsState.RECOVERING or status.since is None:
+        return None
+    at, low_since = status.since + spec.resume_after, status.low_while_charged_since
+    return max(at, low_since + _STUCK_AFTER) if low_since else at
 
 
 def resume_annotation(group: Group) -> dict[str, str] | None:
@@ -77,7 +94,7 @@ def _is_resume_requested(group: Group) -> bool:
 
 def _state_for(spec: Ups, previous: UpsState, reading: Reading) -> UpsState:
     """Return the state that the reading causes, without the timers."""
-    was_shed = previous in {UpsState.SHEDDING, UpsState.RECOVERING}
+    was_shed = previous in _SHED_STATES
     if reading.forced_shutdown:
         return UpsState.SHEDDING
     if not reading.on_battery:
@@ -86,8 +103,20 @@ def _state_for(spec: Ups, previous: UpsState, reading: Reading) -> UpsState:
     return UpsState.SHEDDING if was_shed or is_low else UpsState.ON_BATTERY
 
 
-def _is_charged(spec: Ups, reading: Reading) -> bool:
-    return not reading.low_battery and not _is_below(reading.charge, spec.resume_above_charge)
+def _is_on_battery(spec: Ups, reading: Reading) -> bool:
+    """Return whether mains power has failed. `OL DISCHRG` is ambiguous, so the charge decides.
+
+    See https://github.com/networkupstools/nut/pull/811 and https://github.com/networkupstools/nut/issues/1970.
+    """
+    threshold = spec.shed_below_charge or _DISCHARGED
+    if reading.low_battery:  # The UPS may turn off before it reaches a very low `shedBelowCharge`.
+        threshold = max(threshold, _DISCHARGED)
+    return reading.on_battery or (reading.discharging and _is_below(reading.charge, threshold))
+
+
+def _is_charged(spec: Ups, status: UpsStatus, reading: Reading) -> bool:
+    is_low = reading.low_battery and status.low_while_charged_since is None  # Otherwise `resumes_at` has the wait.
+    return not is_low and not _is_below(reading.charge, spec.resume_above_charge)
 
 
 def _is_below(charge: int | None, threshold: int | None) -> bool:
@@ -99,7 +128,12 @@ def _has_passed(at: datetime | None, now: datetime) -> bool:
 
 
 def _enter(status: UpsStatus, state: UpsState, now: datetime) -> UpsStatus:
-    return status if status.state is state else status.model_copy(update={"state": state, "since": now})
+    if status.state is state:
+        return status
+    resumed_at = None if state in _SHED_STATES else now if status.state in _SHED_STATES else status.resumed_at
+    return status.model_copy(
+        update={"state": state, "since": now, "resumed_at": resumed_at, "low_while_charged_since": None}
+    )
 
 
 def _charge_to_store(stored: UpsStatus | None, state: UpsState, charge: int | None) -> int | None:

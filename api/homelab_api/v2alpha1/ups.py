@@ -79,3 +79,7 @@ class UpsStatus(KubeModel):
     """Last known charge in percent. In the state `Mains`, it is updated in steps of 5."""
     unreachable_since: Time | None = None
     """Since when the UPS cannot be read. Absent while it can."""
+    low_while_charged_since: Time | None = None
+    """Since when the UPS of a recovering pool has reported a low battery at a charge of 95% or more."""
+    resumed_at: Time | None = None
+    """When the pool last resumed after it was shed."""

@@ -905,6 +905,17 @@ spec:
                     type: string
                     format: date-time
                     maxLength: 64
+                  lowWhileChargedSince:
+                    description: Since when the UPS of a recovering pool has reported a low battery at a charge
+                      of 95% or more.
+                    type: string
+                    format: date-time
+                    maxLength: 64
+                  resumedAt:
+                    description: When the pool last resumed after it was shed.
+                    type: string
+                    format: date-time
+                    maxLength: 64
               conditions:
                 description: Conditions of the pool.
                 type: array

@@ -189,3 +189,14 @@ def test_countdown_continues_without_the_server_until_a_user_resumes(rack, upsd,
     assert rack.command("resume", "pool", "--wait") == 0
     rack.expect("Unknown", "ConnectionFailed")
     rack.expect_claim_back()
+
+
+@pytest.mark.exhaustive
+def test_ups_that_stays_online_while_it_discharges_is_shed_below_the_threshold(rack, upsd):
+    for status, charge in (("OL DISCHRG LB", 100), ("OL DISCHRG", 60), ("OL DISCHRG CAL", 60), ("OL DISCHRG CAL", 30)):
+        upsd.set(status, charge)
+        rack.expect("Mains")
+    upsd.set("OL DISCHRG", 8)
+    rack.expect_off()
+    upsd.set("OL DISCHRG", 100)
+    rack.expect_claim_back()

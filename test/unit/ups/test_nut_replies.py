@@ -27,7 +27,9 @@ def find(address, name="rack", secret=None):
     [
         ("OL", ""),
         ("ALARM OL CHRG RB", ""),
-        ("OL DISCHRG", ""),
+        ("OL DISCHRG", "discharging"),
+        ("OL DISCHRG LB", "discharging low_battery"),
+        ("OL DISCHRG CAL", ""),
         ("BYPASS", ""),
         ("OL CAL", ""),
         ("OB CAL", ""),

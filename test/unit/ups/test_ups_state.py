@@ -1,5 +1,6 @@
 """The state machine of a pool's UPS, and the record of a shed claim."""
 
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -28,7 +29,31 @@ def annotate(group, annotations):
 
 
 SHED = (0, LOW_BATTERY, "Shedding")
+STUCK = Reading(low_battery=True, charge=95)
 TIMELINES = {
+    "discharge on mains": [
+        (0, Reading(discharging=True, low_battery=True, charge=100), "Mains"),
+        (1, Reading(discharging=True), "Mains"),
+        (900, Reading(discharging=True, charge=40), "Mains"),
+        (901, Reading(discharging=True, charge=39), "Shedding"),
+        (902, Reading(charge=8), "Recovering"),
+    ],
+    "low battery in a discharge": [(0, Reading(discharging=True, low_battery=True, charge=45), "Shedding")],
+    "stuck low battery": [
+        SHED,
+        (10, Reading(low_battery=True, charge=94), "Recovering"),
+        (5000, STUCK, "Recovering"),
+        (6799, STUCK, "Recovering"),
+        (6800, STUCK, "Mains"),
+    ],
+    "stuck low battery and lost contact": [
+        SHED,
+        (1, STUCK, "Recovering"),
+        (2, UNREACHABLE, "Recovering"),
+        (5000, STUCK, "Recovering"),
+    ],
+    "stuck on battery": [(at, replace(STUCK, on_battery=True), "Shedding") for at in (0, 9999)],
+    "stuck forced shutdown": [(at, replace(STUCK, forced_shutdown=True), "Shedding") for at in (0, 9999)],
     "flicker restarts the countdown": [
         (0, BATTERY, "OnBattery"),
         (100, MAINS, "Mains"),
@@ -97,6 +122,17 @@ def test_resume_annotation_ends_only_the_loss_of_contact_that_it_names():
     for seconds, result in ((30, LOW_BATTERY), (40, UNREACHABLE), (50, UNREACHABLE)):
         group = apply(group, seconds, result)
         assert group.status.ups.state == "Shedding"
+
+
+def test_discharge_counts_as_battery_below_half_without_a_threshold():
+    groups = (apply(new_group(shedBelowCharge=None), 0, Reading(discharging=True, charge=left)) for left in (50, 49))
+    assert [group.status.ups.state for group in groups] == ["Mains", "OnBattery"]
+
+
+@pytest.mark.parametrize("setting", [{"resumeAfter": "1h"}, {"resumeAboveCharge": 96}])
+def test_stuck_low_battery_does_not_override_settings(setting):
+    group = apply(apply(new_group(**setting), 0, LOW_BATTERY), 1, STUCK)
+    assert apply(group, 3600, STUCK).status.ups.state == "Recovering"
 
 
 def test_charge_on_mains_is_stored_in_steps():

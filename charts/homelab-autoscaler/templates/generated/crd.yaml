@@ -850,6 +850,16 @@ spec:
                       maximum: 100
                       minimum: 0
                       type: integer
+                    lowWhileChargedSince:
+                      description: 'Since when the UPS of a recovering pool has reported a low battery at a charge of 95% or more.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                    resumedAt:
+                      description: 'When the pool last resumed after it was shed.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
                     since:
                       description: 'When the state began.'
                       format: date-time
