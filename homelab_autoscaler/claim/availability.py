@@ -13,7 +13,7 @@ from homelab_autoscaler.phase import has_foreign_cordon, observed_power, unusabl
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
-from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_cut import find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_test import is_under_test
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 
@@ -144,9 +144,12 @@ def _power_cut_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
 
 
 def is_ready_for_handover(inputs: AvailabilityInput) -> bool:
-    """Return whether a new claim may replace the slot's claim, and the machine is booting or can accept pods."""
+    """Return whether a new claim may take over the machine, which is booting or can accept pods."""
     active = [claim for claim in inputs.claims if claim.active]
-    if inputs.group is None or not active or not all(map(can_hand_over, active)):
+    is_offered = (
+        all(map(can_hand_over, active)) if active else unclaimed_since_resume(inputs.slot, inputs.group, inputs.claims)
+    )
+    if inputs.group is None or not is_offered:
         return False
     taints = inputs.group.spec.node_readiness_taints
     return _has_reusable_startup(inputs) or unusable_reason(inputs.node, taints, ignore_own_cordon=True) is None

@@ -43,8 +43,10 @@ def intent_table(
 
 
 def _autoscaler_successor(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
-    """Leave a busy machine to Cluster Autoscaler after a rollout, or after a window if the schedule allows that."""
+    """Leave a busy machine to Cluster Autoscaler after a power cut, a rollout or, if allowed, a window."""
     claim = inputs.snapshot.owning_claim
+    if inputs.snapshot.unclaimed_since_resume and is_autoscaler_connected():
+        return Intent(successor=autoscaler_request(inputs))
     if claim is None or not claim.active:
         return Intent()
     source = source_of(claim)

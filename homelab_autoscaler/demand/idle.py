@@ -32,6 +32,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requeste
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.phase.history import has_booted_often
 from homelab_autoscaler.slot.freeze import find_active_freeze
+from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.ignored_pods import is_ignored, is_instance_manager
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 from homelab_autoscaler.slot.power_test import is_under_test
@@ -161,11 +162,12 @@ def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
 
 
 def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
-    """Return whether a pod that needs the machine gets a new claim for it when the owning claim ends."""
+    """Return whether a pod that needs the machine gets a new claim when the owning claim or a power cut ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
-    if claim is None or claim.phase is not ClaimPhase.READY or group is None or node is None:
+    may_have_pods = snapshot.unclaimed_since_resume or (claim is not None and claim.phase is ClaimPhase.READY)
+    if not may_have_pods or group is None or node is None:
         return False
-    if group.spec.wake_on_demand is None and source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}:
+    if group.spec.wake_on_demand is None and (claim is None or source_of(claim) not in {WAKE_ON_DEMAND, ROLLOUT}):
         return False
     if snapshot.gate_blocker(node) or is_force_requested(snapshot):
         return False
@@ -367,5 +369,5 @@ def _earlier_releases(view: ClusterView, candidate: Candidate, now: datetime) ->
             continue
         is_same_pool = (other.namespace, other.spec.request.group) == (candidate.group.namespace, candidate.group.name)
         must_wait = candidate.evicted or (is_same_pool and not other.status.shutdown_job_name)
-        if must_wait and now < released_at + _EARLIER_RELEASE_TIMEOUT:
+        if must_wait and not is_far_ahead(released_at, now) and now < released_at + _EARLIER_RELEASE_TIMEOUT:
             yield "another machine is released first", released_at + _EARLIER_RELEASE_TIMEOUT

@@ -14,7 +14,7 @@ from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
 from homelab_autoscaler.phase import find_owning_claim, observed_power, superseded_claims, unusable_reason
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
-from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut
+from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import (
     LastReclaim,
@@ -131,6 +131,11 @@ class SlotObjects:
     def is_shed(self) -> bool:
         """Whether the pool was shed and has not resumed, so that no claim can be created."""
         return self.power_cut is not None and self.power_cut.forbids_claims
+
+    @cached_property
+    def unclaimed_since_resume(self) -> datetime | None:
+        """When the pool resumed after a power cut, if the machine has been running without a claim since then."""
+        return unclaimed_since_resume(self.slot, self.group, self.claims) if self.is_kubelet_running else None
 
     def must_postpone_release(self, claim: NodeClaim) -> bool:
         """Return whether a freeze forbids the claim's shutdown, or the claim cannot be parsed and must stay."""

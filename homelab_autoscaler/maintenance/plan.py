@@ -66,11 +66,22 @@ class NextWake:
 def maintenance_intent(is_autoscaler_connected: Callable[[], bool], inputs: IntentInput) -> Intent:
     """Start a wake that is due, or end the one that is running."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    if snapshot.group is not None and _continues_shed_wake(snapshot):
+        return Intent(successor=ClaimRequest(MAINTENANCE, snapshot.group.spec.max_node_provision_time))
     if claim is None or not claim.active or not is_wake(claim):
         return wake_intent(inputs)
     successor = autoscaler_request(inputs) if is_autoscaler_connected() else None
     spec = claim.spec.model_copy(update={"expires_at": claim.spec.expires_at or expiry_to_set(snapshot)})
     return replace(expiry_intent(snapshot, claim.model_copy(update={"spec": spec})), successor=successor)
+
+
+def _continues_shed_wake(snapshot: SlotSnapshot) -> bool:
+    """Return whether a power cut has interrupted the wake of a machine that is running again, inside a window."""
+    spec = snapshot.group.spec.maintenance if snapshot.group else None
+    if spec is None or not snapshot.unclaimed_since_resume or next_open_time(spec, snapshot.now) != snapshot.now:
+        return False
+    claim, last = snapshot.owning_claim, snapshot.slot.status.last_claim
+    return is_wake(claim) if claim else bool(last and last.call is MAINTENANCE.call and last.reason in INTERRUPTIONS)
 
 
 def wake_intent(inputs: IntentInput) -> Intent:
@@ -217,7 +228,8 @@ def _pool_blocker(snapshots: Sequence[SlotSnapshot]) -> str:
     """Return why no machine of the pool may be woken now, or ""."""
     for snapshot in snapshots:
         claim = snapshot.owning_claim
+        has_wake = (claim is not None and is_wake(claim)) or _continues_shed_wake(snapshot)
         # A force-deleted claim leaves only a pending shutdown, which does not name its source.
-        if (claim is not None and is_wake(claim)) or (snapshot.orphaned_shutdown and snapshot.is_kubelet_running):
+        if has_wake or (snapshot.orphaned_shutdown and snapshot.is_kubelet_running):
             return f"machine {snapshot.slot.name} is not off yet, and a pool wakes one machine at a time"
     return "the pool has reached its spec.maxSize" if _is_at_max_size(snapshots) else ""

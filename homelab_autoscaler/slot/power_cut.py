@@ -7,15 +7,21 @@ docs/design/ups.md.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.v2alpha1 import UpsState
+from homelab_api import names
+from homelab_api.v2alpha1 import Reason, UpsState
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
-    from datetime import timedelta
+    from collections.abc import Iterable
+    from datetime import datetime
 
-    from homelab_api.v2alpha1 import Group, Node
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
 
+CLAIM_WAIT: Final = timedelta(minutes=1)
+"""How long a running machine waits for a claim after its pool has resumed."""
 _MESSAGES: Final = {
     UpsState.ON_BATTERY: "the UPS of pool {pool} is on battery, so no machine is powered on",
     UpsState.SHEDDING: "pool {pool} is shed because of its UPS, so its machines stay off until mains power is back",
@@ -51,6 +57,18 @@ def find_power_cut(group: Group | None) -> PowerCut | None:
         return None
     message = _MESSAGES[status.state].format(pool=group.name)
     return PowerCut(status.state, message, group.spec.ups.drain_timeout)
+
+
+def unclaimed_since_resume(slot: Node, group: Group | None, claims: Iterable[NodeClaim]) -> datetime | None:
+    """Return when the pool resumed, if the machine has been on since then and any source may still claim it."""
+    at = group.status.ups.resumed_at if group and group.status.ups else None
+    record, last = PowerOnRecord.read(slot) if at else None, slot.status.last_claim
+    if at is None or record is None or record.is_off or record.state is PowerOnState.BY_OWNER:
+        return None
+    if (record.since or at) > at + CLAIM_WAIT or (last and last.requested_at and last.requested_at >= at):
+        return None
+    reasons = {claim.metadata.annotations.get(names.ANNOTATION_END_REASON) for claim in claims if claim.holds_machine}
+    return at if reasons <= {Reason.UPS_SHED} else None
 
 
 def why_claim_rejected(slot: Node, group: Group | None) -> str:

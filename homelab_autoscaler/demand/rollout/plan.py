@@ -20,6 +20,7 @@ from homelab_autoscaler.demand.rollout.intent import ROLLOUT_TIMEOUT, ends_at
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.slot.ignored_pods import is_ignored
+from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
 from homelab_autoscaler.slot.rollout_record import ActiveRollout, RolloutRecord, RolloutWake
 
 if TYPE_CHECKING:
@@ -225,7 +226,10 @@ class RolloutPlanner:
         return any(source_of(claim) is not ROLLOUT or (claim.status.ready_at or self._now) > recent for claim in claims)
 
     def _must_wait_for_shutdown(self, machine: _Machine) -> bool:
-        if machine.is_requested or is_ready_for_handover(machine.inputs):
+        has_resumed = machine.is_on and unclaimed_since_resume(
+            machine.inputs.slot, machine.group, machine.inputs.claims
+        )
+        if machine.is_requested or has_resumed or is_ready_for_handover(machine.inputs):
             return False
         return any(find_obstacles(machine.inputs, self._now, self._settings))
 

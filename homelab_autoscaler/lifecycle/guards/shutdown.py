@@ -13,10 +13,13 @@ from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.intent import IntentInput
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import is_force_requested, is_kill_switch_on
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.lifecycle.status import conditions
+from homelab_autoscaler.slot.future_times import is_far_ahead
+from homelab_autoscaler.slot.power_cut import CLAIM_WAIT
 from homelab_autoscaler.slot.power_on_record import PowerOnState
 from homelab_autoscaler.slot.takeover import is_inherited_node
 
@@ -71,7 +74,10 @@ def never_used(inputs: GuardInput) -> Blocked | None:
         return None  # The owner has just powered the machine on, so it must not accept pods in the meantime.
     # The wait starts again when the operator restarts or the slot or its Group is created.
     creation_times = (obj.metadata.creation_timestamp for obj in (snapshot.slot, snapshot.group))
-    wait_start = max((at for at in (inputs.operator.started_at, *creation_times) if at), default=None)
+    wait_start = max(
+        (at for at in (inputs.operator.started_at, *creation_times) if at and not is_far_ahead(at, snapshot.now)),
+        default=None,
+    )
     until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
     if snapshot.now >= until:
         return None
@@ -106,10 +112,17 @@ def kubelet_missing(inputs: GuardInput) -> Blocked | None:
 def recovering(inputs: GuardInput) -> Blocked | None:
     """Once mains power is back, a machine that is on or may be booting waits for its pool to resume and claim it."""
     snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
-    if snapshot.power_cut is None or snapshot.power_cut.state is not UpsState.RECOVERING or snapshot.slot.deleting:
+    is_recovering = snapshot.power_cut is not None and snapshot.power_cut.state is UpsState.RECOVERING
+    resumed_at = None if snapshot.keep_off else snapshot.unclaimed_since_resume
+    if not (is_recovering or resumed_at) or snapshot.slot.deleting:
         return None
     if (claim and demands_power_off(claim)) or is_kill_switch_on(snapshot) or is_force_requested(snapshot):
         return None
+    if resumed_at is not None:
+        # The sources cannot ask during a freeze or while the operator is down.
+        until = timeout_start(snapshot, max(resumed_at, inputs.operator.started_at or resumed_at)) + CLAIM_WAIT
+        message = "the pool has resumed after a power cut, so the machine stays on for a minute in case it is requested"
+        return Blocked("PowerCut", message, until, effect=Effect.CANCEL) if snapshot.now < until else None
     message = "mains power is back, so the machine is not powered off before its pool resumes"
     return Blocked("PowerCut", message, effect=Effect.CANCEL)
 

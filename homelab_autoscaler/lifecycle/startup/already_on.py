@@ -25,6 +25,8 @@ from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import reread
+from homelab_autoscaler.slot.future_times import is_far_ahead
+from homelab_autoscaler.slot.power_cut import unclaimed_since_resume
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -65,11 +67,13 @@ def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: N
     """
     if source_of(claim).machine_already_running or snapshot.is_recorded_as_owners:
         return None  # The operator has sent no power command since the machine was powered on.
+    others = (other for other in snapshot.claims if other.uid != claim.uid)
+    is_handover = claim.is_successor or unclaimed_since_resume(snapshot.slot, snapshot.group, others)
     if snapshot.claimed_during_return_grace(claim):
         # The owner has just returned the machine, and no power command is sent during a reclaim. Only the shutdowns
         # that the slot recorded before the reclaim can matter.
         wait_from = list(snapshot.shutdown_record.recent_shutdown_times)
-    elif (claim.is_successor or _has_replaced_claim(snapshot)) and not snapshot.shutdown_record.in_progress:
+    elif (is_handover or _has_replaced_claim(snapshot)) and not snapshot.shutdown_record.in_progress:
         # The operator has followed this machine throughout. Each shutdown Job was counted before it could run.
         record = snapshot.shutdown_record
         attempts = (other.status.last_shutdown_attempt_at for other in snapshot.claims)
@@ -78,6 +82,7 @@ def shutdown_possible_until(settings: Settings, snapshot: SlotSnapshot, claim: N
         job_ends = (job_ended_at(job) for job in snapshot.jobs)
         wait_from = [end for end in job_ends if end is not None]
         wait_from.append(claim.metadata.creation_timestamp or snapshot.now)
+    wait_from = [at for at in wait_from if not is_far_ahead(at, snapshot.now)]
     if not wait_from:
         return None
     until = max(wait_from) + timedelta(seconds=settings.lock_timeout)

@@ -1,0 +1,145 @@
+"""A machine that runs when its pool resumes after a power cut goes to the source that wants it."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE, START
+from virtual.daemon_sets import DaemonSet
+from virtual.pending_pods import CAPACITY, create_pending_pod
+from virtual.ups import LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
+
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Call, Group
+from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
+from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.maintenance_record import MaintenanceRecord
+from homelab_autoscaler.ups.state import resume_annotation
+from kube_sandbox.kubelet.runtime import READY_SECONDS
+
+pytestmark = [pytest.mark.faults, pytest.mark.requirement("UPS-9")]
+
+CALLS = {
+    "pod": Call.WAKE_ON_DEMAND,
+    "minSize": Call.WAKE_ON_DEMAND,
+    "autoscaler": Call.INCREASE_SIZE,
+    "schedule": Call.SCHEDULE,
+    "user": Call.MANUAL,
+    "maintenance": Call.MAINTENANCE,
+    "rollout": Call.ROLLOUT,
+}
+
+
+def ready_calls(cluster):
+    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine and claim.phase == "ready"]
+
+
+def boot_for(cluster, source, nodes="Delete", **machine):
+    cluster.apply_group(ups={**UPS_SPEC, "resumeAfter": "1m"}, template={"capacity": CAPACITY}, nodeObjects=nodes)
+    cluster.add_machine(boot_seconds=5, stop_seconds=1, **machine)
+    if source == "pod":
+        cluster.apply_group(wakeOnDemand={"pods": "All"})
+        create_pending_pod(cluster.client, "first")
+    elif source == "minSize":
+        cluster.apply_group(wakeOnDemand={"pods": "All"}, minSize=1)
+    elif source == "schedule":
+        cluster.apply_schedule(schedule={"windows": [{"from": "08:00", "to": "20:00"}]})
+    elif source == "maintenance":
+        cluster.apply_group(maintenance={"afterOff": "14d", "duration": "30m"})
+        cluster.annotate(cluster.slot(), MaintenanceRecord(START - timedelta(days=15)).to_annotation())
+    else:
+        cluster.apply_group(wakeForRollouts=source == "rollout")
+        cluster.create_claim(call=Call.MANUAL if source == "user" else Call.INCREASE_SIZE)
+    cluster.until("ready", lambda: ready_calls(cluster), step=5)
+
+
+def cut_and_restore_power(cluster, moment="off"):
+    """Leave the pool recovering, with its machine running."""
+    if moment in {"draining", "outage"}:
+        cluster.create_pod("db")
+        cluster.create_pdb("db", {"app": "db"})
+    cluster.ups.report(LOW_BATTERY)
+    if moment == "draining":
+        cluster.run(10)
+    elif moment == "outage":  # The battery runs out during the drain.
+        cluster.run(10)
+        cluster.kill_operator()
+        cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+        cluster.run(100)
+        cluster.press_power_button()
+        cluster.ups.report(MAINS)
+        cluster.start()
+    else:
+        cluster.until("off", lambda: cluster.power() == "off")
+        cluster.run(150 if moment == "off" else 5)
+        cluster.press_power_button()
+    cluster.ups.report(MAINS)
+    cluster.run(20)
+    if moment in {"draining", "outage"}:
+        cluster.client.delete(Pod, "db", NAMESPACE)
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("moment", ["off", "draining", "just off", "outage"])
+@pytest.mark.parametrize(
+    ("source", "nodes"), [(s, n) for s in CALLS for n in ("Delete", "Keep") if (s, n) != ("rollout", "Delete")]
+)
+def test_source_takes_running_machine_without_power_cycle(cluster, source, nodes, moment):
+    calls = AutoscalerCallTracker(cluster.clock)
+    boot_for(cluster, source, nodes)
+    cut_and_restore_power(cluster, moment)
+    before = cluster.commands()
+    if source in {"pod", "autoscaler"}:
+        create_pending_pod(cluster.client, "app")
+    elif source == "rollout":
+        DaemonSet(cluster).set_image("v2", {READY_SECONDS: "-1"})
+    cluster.assembly = replace(cluster.assembly, autoscaler_calls=calls)
+    cluster.restart()
+    cluster.run(55)
+    if source == "autoscaler":
+        calls.record_call()
+        assert cluster.get(Pod, "app").spec.node_name or cluster.increase_size()
+    cluster.run(70)
+    cluster.until("ready", lambda: ready_calls(cluster), within=300 if moment == "just off" else 30, step=5)
+    assert (ready_calls(cluster), cluster.commands()) == ([CALLS[source]], before)
+    assert source not in {"pod", "autoscaler"} or cluster.get(Pod, "app").status.phase == "Running"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("nodes", ["Delete", "Keep"])
+@pytest.mark.parametrize("event", ["freeze", "manual resume", "operator outage"])
+def test_pod_takes_machine_after_unusual_resume(cluster, event, nodes):
+    boot_for(cluster, "pod", nodes)
+    cut_and_restore_power(cluster)
+    if event == "operator outage":
+        cluster.run(45)
+        cluster.kill_operator()
+    create_pending_pod(cluster.client, "app")
+    if event == "freeze":
+        cluster.annotate(cluster.get(Group, "pool"), Freeze(cluster.time.now() + timedelta(minutes=4)).to_annotation())
+    elif event == "manual resume":
+        cluster.ups.report(UNREACHABLE)
+        cluster.run(1)
+        cluster.annotate(group := cluster.get(Group, "pool"), resume_annotation(group))
+    cluster.run(150)
+    cluster.restart()
+    cluster.run(180)
+    assert (ready_calls(cluster), cluster.commands()) == ([Call.WAKE_ON_DEMAND], ["on", "off", "on"])
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("moment", ["off", "draining", "just off"])
+def test_machine_that_no_source_wants_is_powered_off(cluster, moment):
+    boot_for(cluster, "pod")
+    cut_and_restore_power(cluster, moment)
+    cluster.until("off", lambda: cluster.power() == "off", within=150, step=5)
+
+
+@pytest.mark.exhaustive
+def test_pod_does_not_take_workstation_from_its_owner(cluster):
+    boot_for(cluster, "pod", slot={"killIfCommands": ["game"]})
+    cut_and_restore_power(cluster)
+    create_pending_pod(cluster.client, "app")
+    cluster.run(150)
+    assert (ready_calls(cluster), cluster.power()) == ([], "up")
