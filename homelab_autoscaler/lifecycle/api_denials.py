@@ -239,9 +239,10 @@ class ApiDenials:
         self._record_denial(
             slot_key,
             _CREATE_POD,
-            description=f"create Pod of Job {job_name}",
+            # The denial outlasts the Job and its claim, so it names neither the Job nor its pod.
+            description="create Pod of a power Job",
             reason="PodDenied",
-            message=message,
+            message=message.replace(job_name, "*"),
             controller=_POD_DENIAL_CONTROLLER,
         )
 
@@ -318,8 +319,7 @@ class ApiDenials:
                 backoff = self._max_backoff
             since = previous.since if previous else now
             denials[request_key] = ApiDenial(
-                # Each retry uses a new Job. Keep the first description so that it reads as one denial.
-                request=previous.request if previous is not None and request_key == _CREATE_POD else description,
+                request=description,
                 reason=reason,
                 message=sanitize_message(message, _MAX_MESSAGE_LENGTH),
                 since=since,
@@ -331,6 +331,11 @@ class ApiDenials:
                 namespace=namespace,
             )
         self.on_change(denial_key)
+
+    def clear(self) -> None:
+        """Forget all denials, as a restart does."""
+        with self._lock:
+            self._by_key.clear()
 
     def forget_before(self, denial_key: DenialKey, at: datetime) -> None:
         """Remove the key's denials that began before `at`."""

@@ -3,13 +3,16 @@
 The operator learns this from the Job controller's event, after it has unsuspended the Job.
 """
 
+from datetime import timedelta
+
 import pytest
 from virtual.denials import DenialResponse, RequestDenier, RequestPattern
 from virtual.queries import is_off_and_idle, job_commands
 
 from homelab_api import names
 from homelab_api.core import Job
-from homelab_api.v2alpha1 import Node, SlotCondition
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Call, Node, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -87,6 +90,20 @@ def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdo
     allow_pods(cluster)
     assert cluster.claim_and_wait_until_ready()
     assert job_commands(cluster) == ["on"]
+
+
+@pytest.mark.slow
+def test_failed_claim_does_not_name_the_job_of_an_earlier_claim(cluster):
+    cluster.add_machine()
+    deny_pods(cluster, f'pods "earlier-startup-x7k2p" is forbidden: {POLICY}')
+    for name in ("earlier", "later"):
+        claim = cluster.create_manual_claim(
+            name, call=Call.INCREASE_SIZE, deadlineAt=format_time(cluster.time.now() + timedelta(seconds=50))
+        )
+        cluster.run(60)
+    message = cluster.refetch(claim).status.message
+    assert POLICY in message
+    assert "earlier" not in message
 
 
 @pytest.mark.parametrize("deleted_after", [10, 40])

@@ -236,7 +236,7 @@ def test_denied_job_pods_pause_jobs_and_stay_one_denial_until_a_pod_is_created()
     clock.step(300)
     with denials.tracking(SLOT_KEY, "slot"):
         denials.keep_pod_denial()
-    assert denied_requests(denials) == ["create Pod of Job first", "patch Node n"]
+    assert denied_requests(denials) == ["create Pod of a power Job", "patch Node n"]
     denials.record_pod_created(SLOT_KEY)
     assert denied_requests(denials) == ["patch Node n"]
 
