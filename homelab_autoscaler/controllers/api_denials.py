@@ -25,6 +25,7 @@ from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, Reconciler, Result
+from homelab_autoscaler.slot.future_times import is_far_ahead
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -65,9 +66,13 @@ class DenialReporter:
     def report(self, key: DenialKey) -> float | None:
         """Update the conditions and events of a slot and its claim. Return seconds until a retry, or None."""
         slot = self._deps.cached.slots.get(key.name, key.namespace)
-        if slot is not None and slot.metadata.creation_timestamp is not None:
+        if (
+            slot
+            and (created_at := slot.metadata.creation_timestamp)
+            and not is_far_ahead(created_at, self._deps.clock.now())
+        ):
             # Older denials belong to a deleted slot of the same name.
-            self._denials.forget_before(key, slot.metadata.creation_timestamp)
+            self._denials.forget_before(key, created_at)
         denials = self._denials.visible_denials(key)
         owning_claim = find_owning_claim(self._deps.cached.claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}"))
         claim = claim_if_responsible(owning_claim)  # None if the owning claim is finished with the machine.

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.claim.availability import ObstacleKind
+from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -55,7 +56,9 @@ def find_shutdown_wait(inputs: AvailabilityInput, now: datetime, settings: Setti
     if record.ended_at is None or any(claim.uid != record.claim_uid for claim in claims):
         starts = [record.drain_started_at, record.last_attempt_at]
         starts += [at for c in claims for at in (c.metadata.deletion_timestamp, c.status.last_shutdown_attempt_at)]
-        wait = max((ShutdownWait(at + _STEP_TIMEOUT) for at in starts if at), default=None)
+        wait = max(
+            (ShutdownWait(at + _STEP_TIMEOUT) for at in starts if at and not is_far_ahead(at, now)), default=None
+        )
     elif any(job.failed and job.name == record.job_name for job in inputs.jobs):
         return None
     else:

@@ -25,6 +25,7 @@ from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects
 from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
+from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
@@ -163,6 +164,7 @@ class SlotSnapshot(SlotObjects):
         if powered_off_at is None:
             return False
         node_created_at = self.node.metadata.creation_timestamp if self.node else None
+        node_created_at = None if is_far_ahead(node_created_at, self.now) else node_created_at
         powered_on_at = _latest(node_created_at, *(claim.status.power_requested_at for claim in self.claims))
         return powered_on_at is None or powered_off_at >= powered_on_at
 

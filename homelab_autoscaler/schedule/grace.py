@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.schedule.parser import duration_or_default
 from homelab_autoscaler.schedule.window import is_window_open, next_change
+from homelab_autoscaler.slot.future_times import is_far_ahead
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
 DEFAULT_TIMEOUT: Final = timedelta(minutes=5)
 """Used if `gracefulShutdownTimeout` or `nodeDrainTimeout` is invalid."""
-_MAX_SKIP: Final = timedelta(hours=24)
+MAX_SKIP: Final = timedelta(hours=24)
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,9 +94,10 @@ def skip_until(schedule: ScheduleState, released_at: datetime, now: datetime) ->
         The end of the window that was open at `released_at`, but at most 24 hours after `released_at`. None if no
         window was open then, or if the skip is already over.
     """
+    released_at = now.replace(microsecond=0) if is_far_ahead(released_at, now) else released_at
     if schedule.calendar is None or not is_window_open(schedule.calendar, released_at, schedule.override):
         return None
-    until = released_at + _MAX_SKIP
+    until = released_at + MAX_SKIP
     closing = next_change(schedule.calendar, released_at, schedule.override)
     if closing is not None:
         until = min(until, closing.at)

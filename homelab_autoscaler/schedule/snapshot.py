@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING
 from homelab_api.fivespot.v1beta1 import MachineReason, Mode
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.schedule.backend.base import RemovalCause, RemovalRequest
-from homelab_autoscaler.schedule.grace import drain_timeout, grace_period, skip_until
+from homelab_autoscaler.schedule.grace import MAX_SKIP, drain_timeout, grace_period, skip_until
 from homelab_autoscaler.schedule.table import ScheduleAction, ScheduleInput, ScheduleRule, match_schedule_rule
+from homelab_autoscaler.slot.future_times import is_far_ahead
 
 if TYPE_CHECKING:
     from homelab_api.fivespot.v1beta1 import ScheduledMachine, SpotScheduleStatus
@@ -148,6 +149,8 @@ def _skip_deadline(
         return None  # The end of a schedule provider's window was not known when the skip began.
     if observed.released_at is not None:
         return skip_until(schedule, observed.released_at, now)
+    if is_far_ahead(status.skip_until, now + MAX_SKIP):
+        return skip_until(schedule, now.replace(microsecond=0), now)
     return status.skip_until if status.skip_until is not None and now < status.skip_until else None
 
 

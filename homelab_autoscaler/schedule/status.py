@@ -18,6 +18,7 @@ from homelab_autoscaler.reclaim.auto_return import field_disabled_by_reclaim, ne
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS
 from homelab_autoscaler.schedule.slot_schedule import ON_DEMAND_UNTIL_THEN
 from homelab_autoscaler.schedule.table import ScheduleAction
+from homelab_autoscaler.slot.future_times import rewound_fields
 from homelab_autoscaler.util.time_zones import format_in_zone
 
 if TYPE_CHECKING:
@@ -97,7 +98,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
     # Stored conditions of other types are dropped. Those that are kept supply their transition times.
     current_types = {entry.type for entry in conditions}
     stored_conditions = [entry for entry in machine.status.conditions if entry.type in current_types]
-    refs = result.refs or observed.refs
+    refs, reclaim = result.refs or observed.refs, result.reclaim or machine.status.reclaim
     status = ScheduledMachineStatus(
         phase=phase,
         message=message,
@@ -117,7 +118,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         claim_ref=refs.claim,
         applied_node_taints=list(refs.taints),
         spot_schedule=snapshot.answer,
-        reclaim=result.reclaim or machine.status.reclaim,
+        reclaim=reclaim and reclaim.model_copy(update=rewound_fields(reclaim, snapshot.now)),
         conditions=merge_conditions(stored_conditions, conditions, snapshot.now),
         observed_generation=machine.metadata.generation,
     )

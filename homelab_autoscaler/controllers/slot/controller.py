@@ -21,6 +21,7 @@ from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, pool_changed
 from homelab_autoscaler.controllers.slot import (
     cleanup,
+    clock_repair,
     finalizer,
     maintenance,
     next_claim,
@@ -40,8 +41,9 @@ from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
+from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, ServerClock
 from homelab_autoscaler.runtime.controller.predicate import changed
+from homelab_autoscaler.slot.future_times import TOLERANCE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -101,6 +103,9 @@ STAGES: Final = (
     Stage(steps=(pause_drain,), on_stop=END),  # Before the dry run, which pauses a drain as a freeze does.
     Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(report_dry_run,)),
     Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(WithResult(status.write),), then=END),
+    Stage(
+        steps=(clock_repair.rewind_times, clock_repair.delete_future_jobs), on_stop=END, on_denial=ContinueAt.NEXT_STAGE
+    ),
     # A deleted slot whose machine may still be on continues below, and is shut down like any other.
     Stage(when=lambda snapshot, _: snapshot.slot.deleting, steps=(finalizer.finalize,), on_stop=END),
     # These steps come before `check_config`, because a misconfigured or reclaimed slot needs them too.
@@ -248,4 +253,14 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .with_options(workers=deps.options.workers)
         .complete(deps.denial_reporter.wrap(SlotReconciler(deps, monitor), "slot", slot_denial_key))
     )
+
+    def restart_timers(jump: float) -> None:
+        if -jump > TOLERANCE.total_seconds():
+            deps.operator.started_at = deps.clock.now()
+            deps.denials.clear()
+            for slot in deps.cached.slots.list():
+                controller.enqueue(Request(slot.namespace, slot.name))
+
+    if isinstance(manager.clock, ServerClock):
+        manager.clock.on_jump(restart_timers)
     return controller.enqueue
