@@ -45,6 +45,7 @@ from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_
 from homelab_autoscaler.slot.reclaim_request import is_created_before_return_grace_end
 
 if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import LastClaim
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
@@ -183,6 +184,11 @@ def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -
     if slot.status.last_claim == summary:
         return slot
     log.info("recorded finished claim in slot status", slot=slot.name, claim=claim.name, reason=claim.status.reason)
+    return write_summary(deps, slot, summary)
+
+
+def write_summary(deps: ControllerDependencies, slot: Node, summary: LastClaim) -> Node:
+    """Replace the slot's `status.lastClaim` and return the updated slot."""
     return deps.client.patch_status(
         slot, {"lastClaim": summary.to_replacement_patch()}, resource_version=slot.metadata.resource_version
     )

@@ -6,12 +6,11 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from pydantic.alias_generators import to_camel
-
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Maintenance
 from homelab_autoscaler.claim.sources import MAINTENANCE, MANUAL_POWER_ON, source_of
+from homelab_autoscaler.controllers.claim.cleanup import write_summary
 from homelab_autoscaler.lifecycle.power_on import keep_for
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.runtime import patch_metadata
@@ -26,16 +25,15 @@ from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _RECORDS: Final = (MovedPods, PendingShutdown, PowerOnRecord, ProbeRecord, ShutdownRecord)
 """Every time in these records is that of a past event."""
 
 
-def rewind_times(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+def rewind_times(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
     """Set the future times of past events to now. Return whether anything was written.
 
     After a crash, the remaining objects get a later time. The order of the writes therefore keeps a claim's end after
@@ -50,14 +48,12 @@ def rewind_times(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         slot = patch_metadata(deps.client, slot, {"annotations": annotations})
     claims = [claim for claim in snapshot.claims if _rewind_claim(deps, snapshot, claim, now)]
     if last is not None and is_far_ahead(last.finished_at, now):
-        deps.client.patch_status(
-            slot, {"lastClaim": _patch(last, now)}, resource_version=slot.metadata.resource_version
-        )
+        write_summary(deps, slot, last.model_copy(update=rewound_fields(last, now)))
         return True
     return bool(annotations or claims)
 
 
-def delete_future_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+def delete_future_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
     """Delete the Jobs from a wrong clock once their result is recorded, or once they are stuck.
 
     Their times cannot be changed. They would never time out or expire, and would seem to follow every later startup.
@@ -78,15 +74,13 @@ def delete_future_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> None:
             deps.jobs.delete(job)
 
 
-def _rewind_claim(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, now: datetime) -> bool:
+def _rewind_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, now: datetime) -> bool:
     # The spec comes first, because only the status shows that its expiry is wrong.
     if spec := _moved_limits(snapshot, claim, now):
         claim = patch_metadata(deps.client, claim, {}, spec={key: format_time(at) for key, at in spec.items()})
     if not _has_wrong_time(now, claim.status, *claim.status.conditions):
         return bool(spec)
-    conditions = [entry.to_json() | _patch(entry, now) for entry in claim.status.conditions]
-    status = _patch(claim.status, now) | {"conditions": conditions}
-    deps.client.patch_status(claim, status, resource_version=claim.metadata.resource_version)
+    deps.claim_status.rewind_times(claim, now)
     return True
 
 
@@ -116,7 +110,3 @@ def _moved_limits(snapshot: SlotSnapshot, claim: NodeClaim, now: datetime) -> di
 
 def _has_wrong_time(now: datetime, *objects: object) -> bool:
     return any(is_far_ahead(at, now) for obj in objects for at in times_of(obj).values())
-
-
-def _patch(obj: object, now: datetime) -> JsonObject:
-    return {to_camel(name): format_time(now) for name in rewound_fields(obj, now)}
