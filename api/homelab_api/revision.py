@@ -17,6 +17,7 @@ FIELD_DIGESTS: Final = (
     "b657ec9acb0a1b12",  # 8
     "47856d7e540bd043",  # 9
     "1d066c1eaa8af033",  # 10
+    "bf8756911539a98f",  # 11
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)
