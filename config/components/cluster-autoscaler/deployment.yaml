@@ -81,6 +81,8 @@ spec:
             - --cloud-config=/etc/cluster-autoscaler/cloud-config.yaml
             - --namespace=homelab-autoscaler-system
             - --leader-elect-resource-name=homelab-cluster-autoscaler
+            # By default, a node that has run once replaces the pool's template for ten years.
+            - --node-info-cache-expire-time=1m
             # Add one flag for each key in spec.nodeReadinessTaints of your Groups. This is the default key.
             - --startup-taint=node.cilium.io/agent-not-ready
           ports:

@@ -9,7 +9,7 @@ import typer
 
 from homelab_simulation.autoscaler.__main__ import run_autoscaler
 
-SUPPORTED_FLAGS = ("--cloud-config=", "--scale-down-", "--startup-taint=")
+SUPPORTED_FLAGS = ("--cloud-config=", "--node-info-", "--scale-down-", "--startup-taint=")
 
 
 class HealthCheck(http.server.BaseHTTPRequestHandler):

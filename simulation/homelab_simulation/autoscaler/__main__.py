@@ -35,6 +35,9 @@ def run_autoscaler(
         str, typer.Option(help="As in Cluster Autoscaler. Divided by --speed.")
     ] = "10m",
     max_node_provision_time: Annotated[str, typer.Option(help="As in Cluster Autoscaler. Divided by --speed.")] = "15m",
+    node_info_cache_expire_time: Annotated[
+        str, typer.Option(help="As in Cluster Autoscaler. Divided by --speed.")
+    ] = "87600h",
     startup_taint: Annotated[list[str] | None, typer.Option(help="Taint key of nodes that are starting.")] = None,
     enforce_node_group_min_size: Annotated[
         bool, typer.Option("--enforce-node-group-min-size", help="Scale up groups that are below minSize.")
@@ -51,6 +54,7 @@ def run_autoscaler(
                 scale_down_unneeded_time=parse_duration(scale_down_unneeded_time).total_seconds(),
                 scale_down_delay_after_add=parse_duration(scale_down_delay_after_add).total_seconds(),
                 max_node_provision_time=parse_duration(max_node_provision_time).total_seconds(),
+                node_info_cache_expire_time=parse_duration(node_info_cache_expire_time).total_seconds(),
             ),
             startup_taints=tuple(startup_taint or ()),
             enforce_min_size=enforce_node_group_min_size,

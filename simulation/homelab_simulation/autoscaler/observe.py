@@ -123,19 +123,22 @@ class ObserveStep(LoopStep):
     def _find_templates(self, snapshot: ClusterSnapshot, groups: Sequence[NodeGroup]) -> None:
         """Choose a template for each group.
 
-        The order of preference is a healthy node, a healthy node from an earlier iteration, the provider's template,
+        The order of preference is the first healthy node, a cached one until it expires, the provider's template,
         and finally any node of the group. A healthy node is schedulable and has been ready for some time.
         """
-        now = self._clock.now()
-        for node in snapshot.nodes:
+        now, cache = self._clock.now(), self._state.templates
+        for expired in [key for key, (_, until) in cache.items() if self._clock.monotonic() > until]:
+            del cache[expired]
+        expires_at = self._clock.monotonic() + self._times.node_info_cache_expire_time
+        for node in reversed(snapshot.nodes):
             group_id = snapshot.group_of_node.get(objects.name(node))
             is_schedulable = snapshot.ready[objects.name(node)] and not objects.spec(node).get("unschedulable")
             stable = node_groups.stable_for(node, now) >= self._times.template_stability
             if group_id and is_schedulable and stable and not has_taint(node, TO_BE_DELETED_TAINT):
-                self._state.templates[group_id] = node_groups.as_template(node, group_id)
+                cache[group_id] = node_groups.as_template(node, group_id), expires_at
         snapshot.templates = {}
         for group in groups:
-            template = self._state.templates.get(group.id) or self.provider_template(group.id)
+            template = cache[group.id][0] if group.id in cache else self.provider_template(group.id)
             if template is None:
                 group_nodes = [n for n in snapshot.nodes if snapshot.group_of_node.get(objects.name(n)) == group.id]
                 template = node_groups.as_template(group_nodes[0], group.id) if group_nodes else None

@@ -117,6 +117,8 @@ class AutoscalerDurations:
     """Younger pods do not trigger a scale-up."""
     template_stability: float = 60.0
     """How long a node must be ready before it becomes the template for its group."""
+    node_info_cache_expire_time: float = 87600 * 3600.0
+    """How long a group's last healthy node is preferred to the provider's template."""
     instance_refresh: float = 120.0
     """How long the list of the provider's instances is cached."""
     deletion_taint_expiry: float = 300.0

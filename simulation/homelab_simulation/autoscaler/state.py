@@ -88,7 +88,7 @@ class AutoscalerState:
         mismatch_since: For each group with fewer nodes than its target size, a tuple of the node count minus the
             target size and the time at which that difference was first seen.
         errors_seen: The IDs of the instances whose creation error has been handled.
-        templates: Templates made from healthy nodes, by group ID.
+        templates: Templates made from healthy nodes and the times at which they expire, by group ID.
         unneeded_since: When a node became removable, by node name.
         deletions: Deletions in progress, by node name.
         deleted_at: When the provider accepted a deletion, by node name.
@@ -105,7 +105,7 @@ class AutoscalerState:
     unregistered_since: dict[str, float] = field(default_factory=dict)
     mismatch_since: dict[str, tuple[int, float]] = field(default_factory=dict)
     errors_seen: set[str] = field(default_factory=set)
-    templates: dict[str, JsonObject] = field(default_factory=dict)
+    templates: dict[str, tuple[JsonObject, float]] = field(default_factory=dict)
     unneeded_since: dict[str, float] = field(default_factory=dict)
     deletions: dict[str, NodeDeletion] = field(default_factory=dict)
     deleted_at: dict[str, float] = field(default_factory=dict)

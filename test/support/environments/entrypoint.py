@@ -52,7 +52,9 @@ def _autoscaler_command(arguments: list[str]) -> list[str]:
     files = {name: os.environ["SANDBOX_ROOT"] + mounted[name] for name in ("cert", "key", "cacert")}
     config = Path.home() / "cloud-config.yaml"
     config.write_text(json.dumps({"address": os.environ["PROVIDER"], "grpc_timeout": "60s", **files}))
-    supported_flags = [flag for flag in arguments if flag.startswith(("--scale-down-", "--startup-taint"))]
+    supported_flags = [
+        flag for flag in arguments if flag.startswith(("--node-info-", "--scale-down-", "--startup-taint"))
+    ]
     simulator_flags = [f"--cloud-config={config}", f"--speed={os.environ['SPEED']}", "--max-node-provision-time=1h"]
     return [sys.executable, "-m", "homelab_simulation.autoscaler", *simulator_flags, *supported_flags]
 

@@ -316,6 +316,7 @@ spec:
             - --cloud-config=/etc/cluster-autoscaler/cloud-config.yaml
             - '--namespace={{ .Release.Namespace }}'
             - --leader-elect-resource-name=homelab-cluster-autoscaler
+            - --node-info-cache-expire-time=1m
             {{- range .Values.clusterAutoscaler.startupTaints }}
             - '--startup-taint={{ . }}'
             {{- end }}
