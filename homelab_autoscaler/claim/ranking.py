@@ -5,7 +5,7 @@ The order depends on the slots' prices, which are also parsed here. See docs/des
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal, InvalidOperation
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.settings import Settings
 
-_NEVER_USED: Final = datetime.min.replace(tzinfo=UTC)
+_NEVER: Final = datetime.min.replace(tzinfo=UTC)
 
 
 class SlotRank(NamedTuple):
@@ -27,6 +27,7 @@ class SlotRank(NamedTuple):
 
     must_wait: bool
     must_boot: bool
+    avoided_until: datetime
     hourly_rate: Decimal
     last_used: datetime
     name: str
@@ -36,13 +37,21 @@ def slot_rank(slot: Node, node: CoreNode | None, now: datetime, settings: Settin
     """Return the sort key of a free slot: a draining machine first, then the cheapest, then the least recently used.
 
     A slot comes last if it is locked, or if its Kubernetes Node (`node`) is being deleted. It can be claimed, but
-    its startup has to wait and may miss its deadline.
+    its startup has to wait and may miss its deadline. Before those come the slots whose boot has just failed.
     """
     last_claim = slot.status.last_claim
     last_used = (last_claim.finished_at or last_claim.requested_at) if last_claim else None
     is_locked = not is_running and locked_until(slot, now, settings) is not None  # A new claim ends the drain's lock.
     must_wait = is_locked or (node is not None and node.deleting)
-    return SlotRank(must_wait, not is_running, hourly_rate(slot), last_used or _NEVER_USED, slot.name)
+    avoided_until = failure_period_end(slot, now, settings.wake_backoff) or _NEVER
+    return SlotRank(must_wait, not is_running, avoided_until, hourly_rate(slot), last_used or _NEVER, slot.name)
+
+
+def failure_period_end(slot: Node, now: datetime, seconds: float) -> datetime | None:
+    """Return the end of a period that began when the slot's last boot failed, or None outside that period."""
+    failed_at = slot.status.last_claim.last_failure_at if slot.status.last_claim else None
+    period = timedelta(seconds=seconds)
+    return failed_at + period if failed_at and now - period < failed_at <= now else None
 
 
 def locked_until(slot: Node, now: datetime, settings: Settings) -> datetime | None:

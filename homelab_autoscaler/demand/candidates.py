@@ -143,8 +143,7 @@ class Candidates:
         """Return the hourly cost of using the machine, for comparison with the others."""
         if not entry.rank.must_boot:
             return Decimal(0)
-        last, period = entry.slot.status.last_claim, timedelta(seconds=self._settings.wake_backoff)
-        has_failed = last is not None and last.last_failure_at is not None and self._now < last.last_failure_at + period
+        has_failed = self._now < entry.rank.avoided_until
         return entry.rank.hourly_rate + (_FAILED_BOOT_COST if has_failed or entry.rank.must_wait else 0)
 
     def recheck(self, at: datetime | None) -> None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, PowerState, Reason
+from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.availability import (
     IGNORED_IN_HANDOVER,
     AvailabilityInput,
@@ -18,7 +19,13 @@ from homelab_autoscaler.claim.availability import (
     is_ready_for_handover,
 )
 from homelab_autoscaler.claim.names import claim_provider_id
-from homelab_autoscaler.claim.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
+from homelab_autoscaler.claim.ranking import (
+    SlotRank,
+    exhaustion_ends_at,
+    failure_period_end,
+    lock_expiry_times,
+    slot_rank,
+)
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, observed_power
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
@@ -43,7 +50,9 @@ BOOT_FAILURE_REASONS: Final = STARTUP_FAILURE_REASONS | {
     Reason.INVALID_SLOT,
     Reason.SLOT_LOCKED,
 }
-"""Reasons that mean the machine failed to boot. They are reported so that the autoscaler tries another group."""
+"""Reasons that mean the machine failed to boot. They are reported as errors of the instance."""
+_RETRY_PAUSE_SHARE: Final = 1 / 6
+"""The part of `wake_backoff` in which a failed machine is not offered. By default, the autoscaler's first backoff."""
 
 
 class InstanceState(IntEnum):
@@ -97,6 +106,7 @@ class GroupView:
         unavailable: Why a slot is not free, by slot name. Slots whose machine is already requested are left out.
         valid_until: When the passing of time alone may change the view, for example because a freeze ends, or None.
         freeze: The freeze or dry run that currently stops power operations, if any.
+        just_failed: How many free slots are left out of `max_size`, so that the autoscaler tries another group.
     """
 
     group: Group
@@ -111,6 +121,7 @@ class GroupView:
     unavailable: Mapping[str, str]
     valid_until: datetime | None
     freeze: ActiveFreeze | None = None
+    just_failed: int = 0
 
     @property
     def key(self) -> ObjectKey:
@@ -131,7 +142,7 @@ class GroupView:
         """
         if self.freeze is not None and not self.is_dry_run:
             return self.target
-        reachable = self.target + (0 if self.group.deleting else len(self.free))
+        reachable = self.target + (0 if self.group.deleting else len(self.free) - self.just_failed)
         limit = self.group.spec.max_size
         return reachable if limit is None else max(min(limit, reachable), 0)
 
@@ -148,6 +159,8 @@ class GroupView:
     def describe(self) -> str:
         """Return a one-line summary for the autoscaler's debug output."""
         parts = [f"{len(self.slots)} slots, {self.target} requested, {len(self.free)} free"]
+        if self.just_failed:
+            parts.append(f"{self.just_failed} not offered after a failed boot")
         if self.unavailable:
             parts.append(f"not free: {self.describe_unavailable()}")
         if self.group.deleting:
@@ -184,6 +197,7 @@ def build_view(
     unavailable: dict[str, str] = {}
     ranks: dict[str, SlotRank] = {}
     free: list[Node] = []
+    just_failed = 0
     # The times at which the view changes without a watch event.
     change_times: list[datetime | None] = [None if freeze is None else freeze.until]
     active_claims: list[tuple[Node, NodeClaim]] = []
@@ -207,7 +221,11 @@ def build_view(
         change_times.append(schedule_evaluator.next_change_at(schedules, now))
         if reason is None:
             free.append(slot)
-            ranks[slot.name] = slot_rank(slot, availability.node, now, settings, is_running=is_handover)
+            current = _with_last_claim(slot, claims)
+            ranks[slot.name] = slot_rank(current, availability.node, now, settings, is_running=is_handover)
+            retry_at = failure_period_end(current, now, settings.wake_backoff * _RETRY_PAUSE_SHARE)
+            just_failed += retry_at is not None and not is_handover
+            change_times += [retry_at, failure_period_end(current, now, settings.wake_backoff)]
         elif not any(claim.wants_machine for claim in visible):
             unavailable[slot.name] = reason
             keep_off = find_keep_off(slot, now)
@@ -228,7 +246,17 @@ def build_view(
         unavailable=unavailable,
         valid_until=min((at for at in change_times if at is not None), default=None),
         freeze=freeze,
+        just_failed=just_failed,
     )
+
+
+def _with_last_claim(slot: Node, claims: Sequence[NodeClaim]) -> Node:
+    """Return the slot with a current `status.lastClaim`. The autoscaler can call again before that is written."""
+    for claim in claims:
+        if needs_summary(claim, slot.status.last_claim):
+            status = slot.status.model_copy(update={"last_claim": summarize_claim(claim, slot.status.last_claim)})
+            slot = slot.model_copy(update={"status": status})
+    return slot
 
 
 def _instances_by_id(

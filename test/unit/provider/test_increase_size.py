@@ -121,6 +121,20 @@ def test_slots_are_claimed_cheapest_first_then_least_recently_used(env):
     assert order == ["c-fresh", "b-used-earlier", "a-used", "expensive"]
 
 
+@pytest.mark.requirement("CLAIM-197")
+@pytest.mark.parametrize(("age", "first", "max_size"), [(0, "other", 1), (300, "other", 2), (1800, "cheap", 2)])
+def test_slot_is_avoided_for_a_while_after_a_failed_boot(env, clock, age, first, max_size):
+    env.group()
+    failed = {"name": "x", "uid": "x", "phase": "failed", "attempt": 1, "lastFailureAt": format_time(clock.now())}
+    env.slot("cheap", status={"lastClaim": failed})
+    env.slot("other", pricing={"hourlyRate": "0.50"})
+    env.pool.view("lab")
+    clock.step(age)
+    env.pool.refresh()
+    view = env.pool.view("lab")
+    assert (view.free[0].name, view.max_size) == (first, max_size)
+
+
 def make_claimed(env, slot):
     env.claim(slot, phase="ready")
 
