@@ -24,7 +24,7 @@ from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.slot_objects import SlotObjects
-from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims
+from homelab_autoscaler.phase import ClaimInput, Input, Operation, has_duplicate_claims, matching_rule
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
@@ -195,6 +195,16 @@ class SlotSnapshot(SlotObjects):
             return None
         until = ended + timedelta(seconds=self.power_off_wait)
         return until if self.now < until else None
+
+    def next_shutdown_at(self) -> datetime | None:
+        """Return when a shutdown can start that waits only for the settle time of an earlier boot, or None."""
+        until, ended, ready = self.settle_until(), self.shutdown_ended_at(), self.node_ready_condition
+        if until is None or ended is None or self.shutdown_record.in_progress or self.unfinished_jobs():
+            return None
+        ready_at = ready.last_transition_time if ready and self.power is PowerState.ON else None
+        booted_at = _latest(ready_at, *(claim.status.power_requested_at for claim in self.claims))
+        is_due = matching_rule(self.decision_input()).operation is Operation.SHUTDOWN_NODE
+        return until if is_due and booted_at is not None and booted_at > ended else None
 
     @property
     def _shutdown_succeeded_at(self) -> datetime | None:

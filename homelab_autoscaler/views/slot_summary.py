@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.conditions import sanitize_message
+from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
@@ -198,7 +198,9 @@ def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> st
         case DisplayStatus.DRAINING:
             return "evicting pods" + (f", {machine.pod_count} left" if machine.pod_count else "")
         case DisplayStatus.POWERING_OFF:
-            return _describe_unfinished_job(machine) or "waiting to confirm that the machine is off"
+            failure = find_condition(machine.slot.status.conditions, SlotCondition.JOB_FAILED)
+            wait = failure.message if failure else "waiting to confirm that the machine is off"
+            return _describe_unfinished_job(machine) or wait
         case DisplayStatus.RECLAIMED:
             reason = sanitize_message(machine.reclaim.spec.reason) if machine.reclaim else ""
             return f"in use by its owner: {reason}" if reason else "in use by its owner"

@@ -58,7 +58,7 @@ def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     """Start or continue the operation that the decision table requests, if there is one."""
     operation = next_event(snapshot.decision_input())
     if operation is None:
-        return CONTINUE
+        return StepResult(conditions=tuple(conditions.recent_shutdown(snapshot)))
     # If the API server denied the last Job's pod, keep reporting that until a new Job has a pod.
     deps.denials.keep_pod_denial()
     ctx = TransitionContext(deps, snapshot)

@@ -91,6 +91,20 @@ def earlier_shutdown_possible(until: datetime) -> Condition:
     return new_condition(SlotCondition.WAITING, True, "EarlierShutdownPossible", message)
 
 
+def recent_shutdown(snapshot: SlotSnapshot) -> list[Condition]:
+    """Return a condition if a shutdown waits because the machine's previous shutdown has only just ended."""
+    until = snapshot.next_shutdown_at()
+    if until is None:
+        return []
+    if snapshot.freeze is not None:
+        return [frozen(snapshot.freeze)]
+    message = (
+        f"the shutdown starts at {format_time(until)}, because the previous one ended less than "
+        f"{snapshot.power_off_wait:.0f}s ago (--power-off-wait)"
+    )
+    return [new_condition(SlotCondition.WAITING, True, "RecentShutdown", message)]
+
+
 def node_unusable(node: CoreNode, problem: str) -> Condition:
     """Return the condition for a claim that found its machine running and waits until the node can accept pods."""
     if node.deleting:

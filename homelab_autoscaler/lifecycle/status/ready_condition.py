@@ -9,11 +9,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity, new_condition
-from homelab_api.v2alpha1 import PowerState, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotCondition
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import describe_requester
 from homelab_autoscaler.lifecycle.pause import unusable_node_wait
-from homelab_autoscaler.phase import ClaimKind, RuleName, matching_rule
+from homelab_autoscaler.phase import ClaimKind, RuleName, is_being_scaled_down, matching_rule
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -79,5 +79,7 @@ def _describe_request(snapshot: SlotSnapshot) -> str:
         return "reclaimed by its owner"
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine:
+        if claim.phase is ClaimPhase.READY and snapshot.node is not None and is_being_scaled_down(snapshot.node):
+            return "no longer needed by Cluster Autoscaler"
         return f"requested by {describe_requester(claim)}"
     return "not available during the power cut" if snapshot.is_shed else "not requested"

@@ -9,7 +9,9 @@ import yaml
 from typer.testing import CliRunner
 
 from homelab_api import names
+from homelab_api.conditions import find_condition
 from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
@@ -67,6 +69,84 @@ def test_several_machines_are_listed_under_items(cluster, explain):
     assert [(item["name"], item["status"]) for item in items] == [("m", "Ready"), ("other", "Off")]
     assert json.loads(explain("m", "-o", "json")) == items[0]
     assert "other is off because it has no claim." in explain("m", "other")
+
+
+def release_soon_after_a_shutdown(cluster):
+    cluster.set_behaviour("m", boot_seconds=3)
+    first = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(first)
+    cluster.until("off", lambda: cluster.phase(first) == "gone")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
+    cluster.delete_claim(claim)
+    cluster.run(2)
+    return claim
+
+
+def machine_report(cluster):
+    """Return the row of `status`. The web UI and Home Assistant show its status and reason too."""
+    (row,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
+    return row
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("node_objects", ["Delete", "Keep"])
+def test_release_soon_after_a_shutdown_shows_when_the_next_one_starts(cluster, explain, node_objects):
+    cluster.apply_group(nodeObjects=node_objects)
+    claim = release_soon_after_a_shutdown(cluster)
+    cluster.restart()
+    cluster.run(2)
+
+    assert machine_report(cluster).status == "KeptOn"
+    texts = [
+        machine_report(cluster).reason,
+        " ".join(explain("m").split()),
+        find_condition(cluster.slot().status.conditions, "Ready").message,
+        cluster.condition(cluster.refetch(claim), "Waiting").message,
+    ]
+    cluster.until("the drain has begun", lambda: cluster.node().spec.unschedulable)
+    cluster.until("off", lambda: cluster.phase(claim) == "gone")
+    *_, kept_on, draining, _, _ = cluster.slot().status.display_status_history
+    assert (kept_on.to, draining.to) == ("KeptOn", "Draining")
+    for text in texts:
+        assert f"shutdown starts at {format_time(draining.at)}, because the previous one" in text
+
+
+@pytest.mark.exhaustive
+def test_release_soon_after_a_shutdown_announces_no_shutdown_in_a_freeze(cluster, explain):
+    release_soon_after_a_shutdown(cluster)
+    now = cluster.time.now().replace(microsecond=0)
+    cluster.annotate(
+        cluster.get(Group, "pool"), {Freeze.annotation: Freeze(now + timedelta(hours=1), now, "").serialize()}
+    )
+    cluster.run(2)
+    assert machine_report(cluster).status == "KeptOn"
+    assert "frozen" in machine_report(cluster).reason
+    assert "starts at" not in explain("m")
+
+
+@pytest.mark.slow
+def test_rejected_shutdown_shows_its_error_and_the_machine_stays_on(cluster, explain):
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", code=13, commands_sent=0)
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    assert "shutdown Job failed" in machine_report(cluster).reason
+    cluster.run(900)
+    assert "shutdown Job failed" in explain("m")
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.slow
+def test_no_summary_calls_a_scale_down_a_boot(cluster, explain):
+    cluster.claim_and_wait_until_ready()
+    taint = {"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule", "value": "1"}
+    patch_node(cluster, {"spec": {"unschedulable": True, "taints": [taint]}})
+    cluster.run(2)
+    row, status = machine_report(cluster), cluster.slot().status
+    assert (row.phase, row.status) == ("booting", "ScalingDown")
+    assert cluster.condition(cluster.slot(), "Ready").message == row.reason == "no longer needed by Cluster Autoscaler"
+    assert "boot" not in explain("m") + "".join(entry.reason + entry.message for entry in status.conditions).lower()
 
 
 def cordon(cluster, _claim):
