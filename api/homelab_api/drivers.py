@@ -33,7 +33,7 @@ Host = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
     _pattern_rule("^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$", "a valid host", (
-"use a lower-case host name or an IP address, without scheme, port or user"
+"use a lower-case host name or an IP address, without brackets, scheme, port or user"
 )),
 ]  # fmt: skip
 Url = Annotated[

@@ -17,6 +17,7 @@ from homelab_autoscaler.reclaim.agent_health import find_agent_problem
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.local_storage import StorageReason
+from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, describe_hidden_taints
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -30,9 +31,12 @@ def check_pools(state: DoctorState) -> Iterator[Finding]:
     where = f"in namespace {', '.join(state.target.namespaces)}"
     if state.slots:
         yield DoctorCheck.POOLS.passed(f"Found {len(state.groups)} pool(s) and {len(state.slots)} machine(s) {where}.")
+        groups = {(group.namespace, group.name): group for group in state.groups}
         for slot in state.slots:
             if keep_off := find_keep_off(slot, state.at):
                 yield DoctorCheck.POOLS.passed(f"The machine is {keep_off.describe()}.", state.name_of(slot))
+            if warning := describe_hidden_taints(slot, groups.get((slot.namespace, slot.group))):
+                yield DoctorCheck.POOLS.warning(f"{warning}.", state.name_of(slot), fix=f"{HIDDEN_TAINTS_FIX}.")
     elif count := sum(machine.spec.slot_ref is None for machine in state.schedules or ()):
         yield DoctorCheck.POOLS.passed(f"Found {count} Cluster API machine(s) {where}.")
     else:

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from pydantic import ValidationError
 
+from homelab_api.addresses import invalid_addresses
 from homelab_api.driver_catalog import is_relay
 from homelab_autoscaler.power.driver import (
     CommandFailedError,
@@ -229,6 +230,11 @@ def _open_driver(step: DriverStep, context: DriverContext) -> Iterator[tuple[Dri
         first_error = error.errors()[0]
         field_path = ".".join(str(part) for part in first_error["loc"])
         raise SettingError(f"{step.driver}.{field_path}: {first_error['msg']}") from error
+    invalid = list(invalid_addresses(step.driver, step.settings))
+    has_usable_endpoint = len(invalid) < len(step.settings.get("endpoints", ()))
+    for address in invalid:
+        if address.field != "endpoints" or not has_usable_endpoint:
+            raise SettingError(f"{step.driver}.{address}")
     # Each driver's settings have only some of these fields.
     policy = ForceOffPolicy(
         after_seconds=getattr(settings, "hard_after_seconds", None),

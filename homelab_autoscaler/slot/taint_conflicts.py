@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group, Node
 
+HIDDEN_TAINTS_FIX: Final = "Add a temporary taint to the Group's nodeReadinessTaints, or else delete the entry"
 _NOT_READY_TAINTS: Final = frozenset(
     {
         names.TAINT_NOT_READY,
@@ -49,3 +50,15 @@ def conflicting_taints(slot: Node, group: Group) -> Iterator[tuple[str, str]]:
             )
         elif taint.key in _NOT_READY_TAINTS:
             yield path, f"{quoted} is a taint that Kubernetes uses for nodes that are not ready. Remove it"
+
+
+def describe_hidden_taints(slot: Node, group: Group | None) -> str:
+    """Return a warning about the keys in `taintsToRemove` that no startup waits for, or "" if there are none."""
+    awaited = {taint.key for taint in group.spec.node_readiness_taints} if group else set()
+    keys = sorted({taint.key for taint in slot.spec.taints_to_remove} - awaited - _NOT_READY_TAINTS)
+    if not keys:
+        return ""
+    return (
+        f"spec.taintsToRemove of slot {slot.name} does not remove {', '.join(keys)} from the node, so extra machines "
+        "can boot"
+    )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.addresses import invalid_addresses, url_fix
 from homelab_api.driver_catalog import DRIVERS, is_relay
 from homelab_api.partial import UNKNOWN_NAME
 from homelab_api.v2alpha1 import Group, Node
@@ -11,10 +12,10 @@ from homelab_autoscaler.maintenance.plan import validate_maintenance
 from homelab_autoscaler.provider.options import parse_threshold
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
-from homelab_autoscaler.schedule.validation import pattern_warnings, validate_patterns
+from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_patterns
 from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.node_protection import NodeProtection
-from homelab_autoscaler.slot.taint_conflicts import conflicting_taints
+from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, conflicting_taints, describe_hidden_taints
 from homelab_autoscaler.webhook.rejection import reject
 from homelab_autoscaler.webhook.scheduled_machines import new_causes
 
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.schedule.validation import FieldError
     from homelab_autoscaler.slot.device_conflicts import DeviceConflict, SlotsByDevice
     from homelab_autoscaler.slot.pod_policy import PodPolicy
 
@@ -83,6 +83,7 @@ class SlotValidator:
             *_validate_group_labels(slot, old),
             *self._validate_node_name(slot, old),
             *_validate_devices(conflicts, old),
+            *new_causes(_address_errors(slot), _address_errors(old)),
             *self._validate_taints(slot, old),
             *self._validate_pod_specs(slot, old),
             *self._validate_process_patterns(slot, old),
@@ -159,9 +160,11 @@ class SlotValidator:
 
     def _warnings(self, slot: Node) -> Iterable[str]:
         yield from pattern_warnings(slot.spec.kill_if_commands)
+        group = self._get_group(slot.namespace, slot.group) if slot.group else None
+        yield from _taint_warnings([slot], group)
         if not slot.group:
             yield 'the slot is not in a pool. Set its label "infra.homecluster.dev/group" to the name of a Group'
-        elif self._get_group(slot.namespace, slot.group) is None:
+        elif group is None:
             yield (
                 f'Group "{slot.group}" does not exist in namespace "{slot.namespace}". The machine is not managed '
                 "until you create it"
@@ -192,6 +195,18 @@ def _validate_devices(conflicts: Iterable[DeviceConflict], old: Node | None) -> 
         yield FieldCause(path, f"Duplicate value: {conflict.problem}. {conflict.fix}", "FieldValueDuplicate")
 
 
+def _taint_warnings(slots: Iterable[Node], group: Group | None) -> list[str]:
+    return [f"{text}. {HIDDEN_TAINTS_FIX}" for slot in slots if (text := describe_hidden_taints(slot, group))]
+
+
+def _address_errors(slot: Node | None) -> list[FieldError]:
+    return [
+        FieldError(f"{path}.{field}", value, fix, Blocks.NOTHING)
+        for path, driver, settings in (slot.spec.power.drivers() if slot and slot.spec.power else ())
+        for field, value, fix in invalid_addresses(driver, settings)
+    ]
+
+
 def _power_warnings(slot: Node) -> Iterable[str]:
     """Warn about driver settings that can lose data or expose credentials."""
     for path, driver, settings in slot.spec.power.drivers() if slot.spec.power else ():
@@ -218,8 +233,14 @@ def _maintenance_errors(group: Group | None) -> list[FieldError]:
     return validate_maintenance(group.spec.maintenance) if group and group.spec.maintenance else []
 
 
+def _ups_errors(group: Group | None) -> list[FieldError]:
+    address = group.spec.ups.nut.address if group and group.spec.ups else ""
+    fix = address and url_fix(address)
+    return [FieldError("spec.ups.nut.address", address, fix, Blocks.NOTHING)] if fix else []
+
+
 class GroupValidator:
-    """Rejects a Group with conflicting taints or invalid maintenance windows, and warns about size and capacity.
+    """Rejects a Group with invalid taints, maintenance windows or UPS address, and warns about size and capacity.
 
     Args:
         slots_of_group: Returns the slots of a Group, given its namespace and name.
@@ -238,6 +259,7 @@ class GroupValidator:
         warnings = list(self._warnings(group, slots))
         causes = [] if group.deleting else list(self._validate_taints(group, old, slots))
         causes += new_causes(_maintenance_errors(group), _maintenance_errors(old))
+        causes += new_causes(_ups_errors(group), _ups_errors(old))
         return reject(causes, warnings) if causes else allow(*warnings)
 
     def _validate_taints(self, group: Group, old: Group | None, slots: Iterable[Node]) -> Iterable[FieldCause]:
@@ -253,6 +275,7 @@ class GroupValidator:
                 )
 
     def _warnings(self, group: Group, slots: Sequence[Node]) -> Iterable[str]:
+        yield from _taint_warnings(slots, group)
         if slots and group.spec.min_size > len(slots):
             yield (
                 f"spec.minSize is {group.spec.min_size}, but the pool has only {len(slots)} slots. Add slots, or lower "

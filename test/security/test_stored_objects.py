@@ -10,10 +10,11 @@ from installed.claims import claim_body
 from upstream import homelab
 
 import kube_sandbox.client
+from homelab_api import names
 from homelab_api.core import Pod
-from homelab_api.v2alpha1 import NodeClaim
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.reclaim.agent.client import AgentClient, load_server_config
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import ApiError, MergePatch, get_or_none
 from homelab_autoscaler.runtime.recorder import CoreEvent
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
@@ -200,3 +201,33 @@ def test_claim_that_lost_a_required_field_is_reported_and_can_be_deleted(cluster
     writer.client.delete(NodeClaim, claim.name, pool.namespace)
     pool.until("the claim is gone", lambda: pool.phase(claim) == "gone")
     assert cluster.commands(slot) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("webhook_down")
+def test_stored_slot_with_an_invalid_address_can_be_reconciled_corrected_and_deleted(cluster, pool):
+    def spec(name, address):
+        return {"kubernetesNodeName": name, "power": {"redfish": {"address": address, "secretName": "bmc"}}}
+
+    def set_address(address):
+        cluster.client.patch(Node, "corrected", pool.namespace, MergePatch({"spec": spec("corrected", address)}))
+
+    addresses = {"corrected": "http://::1", "deleted": "http://127.0.0.1:99999"}
+    for name, address in addresses.items():
+        metadata = {"name": name, "labels": {names.LABEL_GROUP: "pool"}}
+        cluster.client.create_json(Node, {"metadata": metadata, "spec": spec(name, address)}, pool.namespace)
+    cluster.start_operator()
+    pool.until(
+        "the slots are patched",
+        lambda: all(s.metadata.annotations and s.status.phase for s in map(pool.slot, addresses)),
+    )
+
+    with pytest.raises(ApiError, match=r"spec\.power\.redfish\.address.*in brackets"):
+        set_address("http://::1:80")
+    set_address("http://[::1]:1")
+    for name in addresses:
+        cluster.client.delete(Node, name, pool.namespace)
+    pool.until(
+        "the slots are gone",
+        lambda: not any(get_or_none(cluster.client, Node, name, pool.namespace) for name in addresses),
+    )

@@ -132,7 +132,7 @@ class SlotSpec(Spec):
     node_taints: Taints = Field(default_factory=list)
     """Taints kept on this machine's node, in addition to the pool's."""
     taints_to_remove: Taints = Field(default_factory=list)
-    """Taints to leave out of the pool's template, matched by key. They are not removed from the node."""
+    """Taints to leave out of the pool's template, by key. This changes only the template: they stay on the node."""
     kill_if_commands: Annotated[
         list[Annotated[str, Bounds(min_length=1, max_length=256)]], ListType("set"), Bounds(max_items=64)
     ] = Field(default_factory=list)

@@ -23,7 +23,9 @@ class NutServer(KubeModel):
     address: Annotated[
         str,
         Bounds(min_length=1, max_length=261),
-        pattern_rule(f"^{NUT_ADDRESS_PATTERN}$", "a valid address", "use HOST:PORT, for example ups.lan:3493"),
+        pattern_rule(
+            f"^{NUT_ADDRESS_PATTERN}$", "a valid address", "use HOST:PORT, for example ups.lan:3493 or [fd00::5]:3493"
+        ),
     ]
     """Host and port of `upsd`, for example `ups.lan:3493`. It must be listed in the Helm value `ups.servers`."""
     name: Annotated[

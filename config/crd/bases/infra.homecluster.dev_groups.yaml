@@ -389,9 +389,9 @@ spec:
                         minLength: 1
                         x-kubernetes-validations:
                         - rule: self.matches('^([A-Za-z0-9][-A-Za-z0-9_.]*|\\[[0-9A-Fa-f:.]+\\])(:([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?$')
-                          message: 'not a valid address: use HOST:PORT, for example ups.lan:3493'
+                          message: 'not a valid address: use HOST:PORT, for example ups.lan:3493 or [fd00::5]:3493'
                           messageExpression: '''"'' + self + ''" is not a valid address: use HOST:PORT, for example
-                            ups.lan:3493'''
+                            ups.lan:3493 or [fd00::5]:3493'''
                       name:
                         description: Name of the UPS on the server.
                         type: string

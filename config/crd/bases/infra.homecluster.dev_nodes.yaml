@@ -95,9 +95,9 @@ spec:
                         x-kubernetes-validations:
                         - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                           message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                            scheme, port or user'
+                            brackets, scheme, port or user'
                           messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name
-                            or an IP address, without scheme, port or user'''
+                            or an IP address, without brackets, scheme, port or user'''
                       port:
                         description: UDP port of the BMC.
                         type: integer
@@ -483,9 +483,9 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                scheme, port or user'
+                                brackets, scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           port:
                             description: UDP destination port of the packet.
                             type: integer
@@ -537,7 +537,7 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           port:
                             type: integer
                             format: int64
@@ -598,7 +598,7 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           port:
                             type: integer
                             format: int64
@@ -1099,9 +1099,9 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                scheme, port or user'
+                                brackets, scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           port:
                             description: UDP port of the SNMP agent.
                             type: integer
@@ -1812,9 +1812,9 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                scheme, port or user'
+                                brackets, scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           port:
                             description: SSH port.
                             type: integer
@@ -1886,7 +1886,7 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           port:
                             type: integer
                             format: int64
@@ -2320,9 +2320,9 @@ spec:
                               x-kubernetes-validations:
                               - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                                 message: 'this is not a valid host: use a lower-case host name or an IP address,
-                                  without scheme, port or user'
+                                  without brackets, scheme, port or user'
                                 messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                  name or an IP address, without scheme, port or user'''
+                                  name or an IP address, without brackets, scheme, port or user'''
                             x-kubernetes-list-type: atomic
                             maxItems: 8
                           node:
@@ -2333,9 +2333,9 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               message: 'this is not a valid host: use a lower-case host name or an IP address, without
-                                scheme, port or user'
+                                brackets, scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           secretName:
                             description: Secret with a `talosconfig`, or with `ca.crt`, `tls.crt` and `tls.key`.
                               It needs the `os:operator` role.
@@ -2369,7 +2369,7 @@ spec:
                             x-kubernetes-validations:
                             - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
-                                name or an IP address, without scheme, port or user'''
+                                name or an IP address, without brackets, scheme, port or user'''
                           port:
                             type: integer
                             format: int64
@@ -2765,7 +2765,7 @@ spec:
                                   x-kubernetes-validations:
                                   - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                                     messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case
-                                      host name or an IP address, without scheme, port or user'''
+                                      host name or an IP address, without brackets, scheme, port or user'''
                                 port:
                                   type: integer
                                   format: int64
@@ -2826,7 +2826,7 @@ spec:
                                   x-kubernetes-validations:
                                   - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                                     messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case
-                                      host name or an IP address, without scheme, port or user'''
+                                      host name or an IP address, without brackets, scheme, port or user'''
                                 port:
                                   type: integer
                                   format: int64
@@ -3266,9 +3266,9 @@ spec:
                                     x-kubernetes-validations:
                                     - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                                       message: 'this is not a valid host: use a lower-case host name or an IP address,
-                                        without scheme, port or user'
+                                        without brackets, scheme, port or user'
                                       messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case
-                                        host name or an IP address, without scheme, port or user'''
+                                        host name or an IP address, without brackets, scheme, port or user'''
                                   x-kubernetes-list-type: atomic
                                   maxItems: 8
                                 node:
@@ -3278,7 +3278,7 @@ spec:
                                   x-kubernetes-validations:
                                   - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                                     messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case
-                                      host name or an IP address, without scheme, port or user'''
+                                      host name or an IP address, without brackets, scheme, port or user'''
                                 secretName:
                                   type: string
                                   maxLength: 253
@@ -3308,7 +3308,7 @@ spec:
                                   x-kubernetes-validations:
                                   - rule: self.matches('^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$')
                                     messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case
-                                      host name or an IP address, without scheme, port or user'''
+                                      host name or an IP address, without brackets, scheme, port or user'''
                                 port:
                                   type: integer
                                   format: int64
@@ -5275,8 +5275,8 @@ spec:
                 - effect
                 maxItems: 32
               taintsToRemove:
-                description: Taints to leave out of the pool's template, matched by key. They are not removed from
-                  the node.
+                description: 'Taints to leave out of the pool''s template, by key. This changes only the template:
+                  they stay on the node.'
                 type: array
                 items:
                   type: object

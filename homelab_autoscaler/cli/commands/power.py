@@ -12,6 +12,7 @@ import typer
 from rich.table import Table
 from rich.text import Text
 
+from homelab_api.addresses import host_fix
 from homelab_api.conditions import find_condition
 from homelab_api.v2alpha1 import Node, SlotCondition
 from homelab_autoscaler.cli.app import App
@@ -191,6 +192,8 @@ def hostkey(
         # Print the host key of a machine
         homelab-autoscaler power hostkey 192.168.1.21
     """
+    if fix := host_fix(host):
+        raise UsageError(f'the host "{host}" is invalid: {fix}')
     try:
         from homelab_autoscaler.power.drivers.ssh import fetch_host_key  # noqa: PLC0415 - optional dependency
     except ModuleNotFoundError as error:

@@ -11,6 +11,7 @@ import typer
 import yaml
 from pydantic import JsonValue, TypeAdapter, ValidationError
 
+from homelab_api.addresses import invalid_addresses
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.install.power_method import PowerMethod, driver_schema, field_schema, find_driver
@@ -84,6 +85,8 @@ def convert(driver: str, name: str, text: str) -> Any:
     """
     schema = field_schema(driver, name)
     kind = schema["type"]
+    for address in invalid_addresses(driver, {name: text.split(",") if kind == "array" else text}):
+        raise UsageError(f"{driver}.{address}")
     if kind == "string" and text not in schema.get("enum", [text]):
         raise UsageError(f'{driver}.{name} must be one of {", ".join(schema["enum"])}, not "{text}"')
     if kind == "array":

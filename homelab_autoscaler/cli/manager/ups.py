@@ -26,7 +26,7 @@ def parse_ups_servers(flags: Sequence[str]) -> list[AllowedServer]:
         if not re.fullmatch(NUT_ADDRESS_PATTERN, address):
             raise UsageError(
                 f'--ups-server: "{flag.rpartition("@")[2]}" is invalid. Use HOST:PORT or HOST:PORT=DIR, without user '
-                "or password, for example ups.lan:3493"
+                "or password, for example ups.lan:3493 or [fd00::5]:3493"
             )
         servers.append(AllowedServer(address, Path(directory) if directory else None))
     return servers

@@ -48,11 +48,11 @@ def node(name, labels=(), *, ready="True", taints=()):
     )
 
 
-def slot(name, node_name, conditions=()):
+def slot(name, node_name, conditions=(), **spec):
     return Node.from_json(
         {
             "metadata": {"name": name, "namespace": "pool", "uid": name, "labels": {names.LABEL_GROUP: "rack"}},
-            "spec": {"kubernetesNodeName": node_name, "startupPodSpec": POD, "shutdownPodSpec": POD},
+            "spec": {"kubernetesNodeName": node_name, "startupPodSpec": POD, "shutdownPodSpec": POD, **spec},
             "status": {"observedGeneration": 1, "conditions": list(conditions)},
         }
     )
@@ -312,6 +312,10 @@ CASES = {
     "unknown startup taint": (
         lambda _: {"groups": (group(nodeReadinessTaints=[READY_TAINT]),)},
         (DoctorCheck.AUTOSCALER, FAIL, "--startup-taint=example.com/agent"),
+    ),
+    "taint to remove is no readiness taint": (
+        lambda _: {"slots": (slot("one", "w1", taintsToRemove=[READY_TAINT]),)},
+        (DoctorCheck.POOLS, WARN, "nodeReadinessTaints"),
     ),
     "provision time is too short": (
         lambda _: {"autoscaler": deployment("--cloud-provider=externalgrpc", "--max-node-provision-time=5m")},

@@ -125,7 +125,7 @@ def test_failed_send_does_not_count_as_a_sent_command(card, monkeypatch):
 def test_ipv6_broadcast_address_is_a_setting_error(card):
     code, message, context = wake(card, broadcast="ff02::1")
     assert (code, context.command_sent) == (ExitCode.SETTING, False)
-    assert 'broadcast "ff02::1" does not resolve' in message
+    assert 'broadcast: "ff02::1" is invalid: use an IPv4' in message
 
 
 def test_mac_address_can_use_hyphens_or_colons():

@@ -261,6 +261,22 @@ def test_min_size_above_slot_count_gives_warning(make):
 STARTING = {"key": "example.com/starting", "effect": "NoSchedule"}
 
 
+@pytest.mark.parametrize("is_readiness_taint", [False, True])
+def test_taint_to_remove_gives_warning_unless_it_is_a_readiness_taint(make, is_readiness_taint):
+    pool = make.group(nodeReadinessTaints=[STARTING] * is_readiness_taint)
+    slot = make.slot(spec={"taintsToRemove": [STARTING]})
+    for decision in slot_admission(make, group=pool)(review(slot)), GroupValidator(lambda *_: [slot])(review(pool)):
+        assert decision.allowed
+        assert any(STARTING["key"] in text for text in decision.warnings) != is_readiness_taint
+
+
+@pytest.mark.parametrize("address", ["10.0.0.300", "[fd00:1]:3493", "ups..lan"])
+def test_ups_address_that_can_never_work_is_rejected_unless_it_was_stored(make, address):
+    admission, pool = GroupValidator(lambda ns, n: []), make.group(ups={"nut": {"address": address, "name": "ups"}})
+    assert f'"{address}" is invalid' in causes(admission(review(pool)))["spec.ups.nut.address"]
+    assert admission(review(pool, "UPDATE", pool)).allowed
+
+
 def test_slot_cannot_add_readiness_taint_of_its_pool(make):
     gated_pool = make.group(nodeReadinessTaints=[STARTING])
     slot = make.slot(spec={"nodeTaints": [STARTING | {"value": "x"}]})

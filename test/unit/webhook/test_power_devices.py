@@ -211,3 +211,38 @@ def test_startup_that_cannot_undo_the_shutdown_causes_a_warning(startup, last_st
     shutdown = {"sequence": [ssh(), last_step]} if last_step else ssh()
     _, warnings = review(slot("a", {"startup": startup, "shutdown": shutdown}))
     assert any("cannot boot" in text for text in warnings) == warns
+
+
+INVALID_ADDRESSES = [
+    (redfish(address="https://fd00::21"), "[fd00::21]"),
+    (redfish(address="https://[fd00::21"), "brackets"),
+    (redfish(address="https://[10.0.0.1]"), "brackets"),
+    (redfish(address="https://bmc.lan/#/login"), "remove the #"),
+    (amt(address="https://bmc.lan:169930"), "65535"),
+    (proxmox(address="https://:8006"), "host name"),
+    (shelly(address="http://192.168.1.300"), "255"),
+    (http(address="http://http://pi.lan"), "scheme"),
+    (mqtt(broker="mqtt://broker:mqtt"), "65535"),
+    (ipmi(address="10.0.0.21:623"), "port"),
+    (pdu(address="pdu..lan"), "host name"),
+    (ssh(host="52:54:00:12:34:56"), "IP address"),
+    (ssh(host="fe80::1"), "link-local"),
+    (talos(node="0.0.0.0"), "own address"),
+    (talos(endpoints=["cp", "10.0.0.10:50000"]), "port"),
+    (wol(broadcast="ff02::1"), "IPv4"),
+]
+
+
+def test_address_that_can_never_work_is_rejected_only_if_it_is_new():
+    assert {name for driver, _ in INVALID_ADDRESSES for name in driver} == set(DRIVERS)
+    for driver, fix in INVALID_ADDRESSES:
+        stored = slot("a", alone(driver))
+        (message,) = review(stored)[0].values()
+        assert fix in message.partition("is invalid")[2], driver
+        assert not review(slot("a", alone(driver), paused=True), old=stored)[0]
+
+
+def test_unusual_addresses_are_accepted():
+    unusual = [wol(broadcast="255.255.255.255"), ssh(host="1_a.2b"), shelly(address="http://büro.lan:/a:b")]
+    for driver in (*unusual, *(driver for pair in SAME for driver in pair)):
+        assert not review(slot("a", alone(driver)))[0]

@@ -545,8 +545,8 @@ spec:
                           minLength: 1
                           type: string
                           x-kubernetes-validations:
-                            - message: 'not a valid address: use HOST:PORT, for example ups.lan:3493'
-                              messageExpression: '''"'' + self + ''" is not a valid address: use HOST:PORT, for example ups.lan:3493'''
+                            - message: 'not a valid address: use HOST:PORT, for example ups.lan:3493 or [fd00::5]:3493'
+                              messageExpression: '''"'' + self + ''" is not a valid address: use HOST:PORT, for example ups.lan:3493 or [fd00::5]:3493'''
                               rule: 'self.matches(''^([A-Za-z0-9][-A-Za-z0-9_.]*|\\[[0-9A-Fa-f:.]+\\])(:([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?$'')'
                         name:
                           description: 'Name of the UPS on the server.'
@@ -1831,8 +1831,8 @@ spec:
                           minLength: 1
                           type: string
                           x-kubernetes-validations:
-                            - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
-                              messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                            - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                              messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                               rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                         hardAfterSeconds:
                           description: 'Force power off if the machine is still on this long after a graceful shutdown request. Default: never.'
@@ -2425,7 +2425,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             hardAfterSeconds:
                               format: int64
@@ -3080,7 +3080,7 @@ spec:
                                     minLength: 1
                                     type: string
                                     x-kubernetes-validations:
-                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                         rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                                   hardAfterSeconds:
                                     format: int64
@@ -3427,7 +3427,7 @@ spec:
                                     minLength: 1
                                     type: string
                                     x-kubernetes-validations:
-                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                         rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                                   authProtocol:
                                     default: SHA
@@ -3570,7 +3570,7 @@ spec:
                                     minLength: 1
                                     type: string
                                     x-kubernetes-validations:
-                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                         rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                                   hostKey:
                                     maxLength: 2048
@@ -3617,8 +3617,8 @@ spec:
                                       minLength: 1
                                       type: string
                                       x-kubernetes-validations:
-                                        - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
-                                          messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                        - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                          messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                           rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                                     maxItems: 8
                                     type: array
@@ -3628,7 +3628,7 @@ spec:
                                     minLength: 1
                                     type: string
                                     x-kubernetes-validations:
-                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                      - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                         rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                                   secretName:
                                     maxLength: 253
@@ -3681,7 +3681,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             authProtocol:
                               default: SHA
@@ -3826,8 +3826,8 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
-                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             hostKey:
                               description: 'Public key of the host. The connection is rejected if the key differs.'
@@ -3882,8 +3882,8 @@ spec:
                                 minLength: 1
                                 type: string
                                 x-kubernetes-validations:
-                                  - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
-                                    messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                  - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                    messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                     rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                               maxItems: 8
                               type: array
@@ -3894,8 +3894,8 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
-                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             secretName:
                               description: 'Secret with a `talosconfig`, or with `ca.crt`, `tls.crt` and `tls.key`. It needs the `os:operator` role.'
@@ -4466,7 +4466,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             hardAfterSeconds:
                               format: int64
@@ -4866,8 +4866,8 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
-                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             authProtocol:
                               default: SHA
@@ -5032,7 +5032,7 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             hostKey:
                               maxLength: 2048
@@ -5139,8 +5139,8 @@ spec:
                               minLength: 1
                               type: string
                               x-kubernetes-validations:
-                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
-                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
+                                - message: 'this is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'
+                                  messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without brackets, scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
                             interface:
                               description: 'Interface to send from. Defaults to every interface that leads to the machine''s network.'
@@ -6073,7 +6073,7 @@ spec:
                     - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                       rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
                 taintsToRemove:
-                  description: 'Taints to leave out of the pool''s template, matched by key. They are not removed from the node.'
+                  description: 'Taints to leave out of the pool''s template, by key. This changes only the template: they stay on the node.'
                   items:
                     properties:
                       effect:
