@@ -6,6 +6,7 @@ for all drivers in `switching`.
 
 from __future__ import annotations
 
+import socket
 from abc import ABC, abstractmethod
 from contextlib import contextmanager, suppress
 from enum import StrEnum
@@ -160,6 +161,7 @@ class DriverContext:
         transcript: Drivers record here what they send and receive. It removes secrets itself.
         mac_address, watts, watt_hours: See `PowerResult`.
         meter_verdict: Which meters this Job has verified, and whether it found one unreliable.
+        addresses: The IP address at which `connect` has reached each host.
     """
 
     def __init__(self, secrets: Iterable[Path], clock: DriverClock, job_name: str = "") -> None:
@@ -178,15 +180,26 @@ class DriverContext:
         self.watts: float | None = None
         self.watt_hours: float | None = None
         self.meter_verdict = MeterVerdict()
+        self.addresses: dict[str, str] = {}
         self._redactor = Redactor()
         for path in (path for folder in self._secrets.values() for path in folder.glob("*") if path.is_file()):
             with suppress(OSError):  # No driver can read that value either.
                 self._redactor.add_secret(path.name, path.read_bytes())
         self.transcript = Transcript(self._redactor, clock.monotonic)
 
-    def quote(self, *texts: str) -> str:
+    def connect(self, host: str, port: int, timeout: float) -> socket.socket:
+        """Open a TCP connection, always to the address at which the host first answered. Raises OSError.
+
+        A router may forget a machine's name as soon as the machine begins to shut down.
+        """
+        connection = socket.create_connection((self.addresses.get(host, host), port), timeout)
+        with suppress(OSError):  # The host has already reset the connection.
+            self.addresses[host] = socket.getnameinfo(connection.getpeername(), socket.NI_NUMERICHOST)[0]
+        return connection
+
+    def quote(self, *texts: str, are_ids: bool = False) -> str:
         """Return a device's explanation without secrets, as ` (first text; second text)`, or "" if it has none."""
-        return self._redactor.quote(*texts)
+        return self._redactor.quote(*texts, are_ids=are_ids)
 
     def login_fix(self, also_check: str) -> str:
         """Return the fix for a rejected login. `also_check` names what else can cause it on this device."""

@@ -154,6 +154,7 @@ class Evidence:
         self._verdict = context.meter_verdict
         self._verified_meters = verified_meters
         self._machine_ports = machine_ports
+        self._addresses = context.addresses
         self._meters: dict[str, MeterHistory] = {}
         self._state: DeviceState | None = None
         """The last state that the current step has seen."""
@@ -211,7 +212,9 @@ class Evidence:
 
     def machine_answers(self, *, refusal_counts: bool = True) -> bool:
         """Return whether the machine answers a connection attempt right now. Only a running kernel refuses one."""
-        if not any(_answers(address, refusal_counts=refusal_counts) for address in self._machine_ports):
+        # The name may no longer resolve, or it may lead to a new address after a reboot.
+        ports = {(at, port) for host, port in self._machine_ports for at in (host, self._addresses.get(host, host))}
+        if not any(_answers(address, refusal_counts=refusal_counts) for address in ports):
             return False
         self._check_meters()
         return True

@@ -49,6 +49,8 @@ _ORDINARY: Final = re.compile(
     )[)"'.,:;!?%#]{{0,3}}""",
     re.VERBOSE,
 )
+_HARDWARE_ID: Final = re.compile(r"[0-9A-Z]{1,20}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+"""A serial number or a UUID."""
 _MAX_WORD_LENGTH: Final = 100
 _PATH_START: Final = re.compile(r"(?:[a-z]{4,}(?:2mqtt)?)?/")
 """The start of a path or an MQTT topic."""
@@ -130,28 +132,33 @@ class Redactor:
         elif plain:
             self._credentials |= {_Needle(plain, _PASSWORD_PIECE_LENGTH, matches_words=True)}
 
-    def clean(self, texts: Sequence[str], *, are_settings: bool = False) -> list[str]:
+    def clean(self, texts: Sequence[str], *, are_settings: bool = False, are_ids: bool = False) -> list[str]:
         """Return each text as one safe line.
 
         Args:
             texts: Related texts, because a value may be split across them.
             are_settings: The texts are a slot's settings, so match only whole Secret values. Users can read the slot,
                 so withholding a setting for a partial match would reveal a part of the password.
+            are_ids: The texts are IDs that the user has to choose from, so also keep serial numbers and UUIDs.
         """
         credentials = self._credentials
         if are_settings:
             credentials = frozenset(_Needle(needle.value, len(needle.value)) for needle in credentials)
         words = [word for source, text in enumerate(texts) for word in _split(text, source)]
+        for word in words if are_ids else ():
+            word.is_visible |= bool(_HARDWARE_ID.fullmatch(texts[word.source]))
         withheld = {word.source for word in _visible_matches(credentials, words)}
         for word in _visible_matches(self._names, words):
             word.is_visible = False
         lines = {source: _join(list(group)) for source, group in groupby(words, lambda word: word.source)}
         return [WITHHELD if source in withheld else lines.get(source, "") for source in range(len(texts))]
 
-    def quote(self, *texts: str) -> str:
+    def quote(self, *texts: str, are_ids: bool = False) -> str:
         """Return a device's explanation for an error message, as ` (first text; second text)`, or "" if it has none."""
         # Chat services, which receive these messages as notifications, would treat `@name` as a mention.
-        lines = [re.sub(r"\S*[@#]\S*", REDACTED, line) for line in self.clean(texts[:_MAX_QUOTED_TEXTS])]
+        lines = [
+            re.sub(r"\S*[@#]\S*", REDACTED, line) for line in self.clean(texts[:_MAX_QUOTED_TEXTS], are_ids=are_ids)
+        ]
         line = "; ".join(dict.fromkeys(line.rstrip(".") for line in lines if line not in {"", REDACTED}))
         if len(line) > MAX_QUOTE_LENGTH:
             line = line[:MAX_QUOTE_LENGTH].rpartition(" ")[0] + " ..."

@@ -147,7 +147,8 @@ class RedfishDriver(Driver):
         if self._system_id is None and len(paths) == 1:
             return paths[0]
         problem = f'no system "{self._system_id}"' if self._system_id else f"{len(paths)} systems"
-        raise SettingError(f"the BMC has {problem}. Set system to one of the IDs that it lists at {_SYSTEMS}")
+        ids = self.context.quote(*paths_by_id, are_ids=True)
+        raise SettingError(f"the BMC has {problem}. Set system to one of the IDs that it lists at {_SYSTEMS}{ids}")
 
     def _reset(
         self, system: dict[str, Any], reset_types: tuple[str, ...], button_state: DeviceState | None = None

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import os
 import re
-import socket
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final
@@ -49,6 +48,8 @@ _INTERRUPTED_CODES: Final = frozenset({None, 129, 137, 143, 255})
 """The ends of a command that its own shutdown can cause: no exit code, SIGHUP, SIGKILL, SIGTERM or a lost session."""
 _INTERRUPTED_TEXT: Final = re.compile("D-Bus connection terminated|Failed to wait for response: Connection reset")
 """systemctl exits with code 1 if the shutdown stops D-Bus before the reply arrives."""
+_INHIBITED_TEXT: Final = re.compile(r"inhibit(ed|or)|Call to \w+ failed: Access denied")
+"""systemctl shortens logind's error about an inhibitor to "Access denied", which a user other than root also gets."""
 _KEPT_STDERR_BYTES: Final = 4096
 _QUOTED_STDERR_LINES: Final = 4
 
@@ -149,7 +150,7 @@ class SshDriver(Driver):
         host_key_type = self._host_key.get_algorithm().replace("ssh-rsa", "rsa-sha2-???,ssh-rsa")
         try:
             return await asyncssh.connect(
-                self._settings.host,
+                self.context.addresses.get(self._settings.host, self._settings.host),
                 self._settings.port,
                 username=self._settings.user,
                 client_keys=[self._key],
@@ -185,7 +186,7 @@ class SshDriver(Driver):
     def _probe_port(self) -> None:
         """Raise `ConnectError` unless the port accepts a TCP connection."""
         try:
-            socket.create_connection((self._settings.host, self._settings.port), _CONNECT_TIMEOUT).close()
+            self.context.connect(self._settings.host, self._settings.port, _CONNECT_TIMEOUT).close()
         except OSError as error:
             self.context.transcript.note("no TCP connection:", describe_error(error))
             error_class = _NoResponseError if is_no_response(error) else ConnectError
@@ -215,6 +216,11 @@ class SshDriver(Driver):
         if is_interrupted or not (is_shutdown or status in _NOT_RUN_CODES):
             raise CommandFailedError(f"{detail}. Run it on that host to see its output")
         self._command_sent = False
+        if _INHIBITED_TEXT.search(stderr):
+            raise CommandRejectedError(
+                f"{detail}. A systemd inhibitor probably blocks it. Run `systemd-inhibit --list` on that host. If it "
+                "lists no blocking inhibitor, check that the command runs as root"
+            )
         raise CommandRejectedError(f"{detail}. Check the command, and the sudo rules of {self._settings.user}")
 
     async def _execute(self, connection: asyncssh.SSHClientConnection, command: str) -> tuple[int | None, str]:

@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 import socket
 import ssl
+from contextlib import suppress
 from typing import TYPE_CHECKING, ClassVar, Final
 
 import grpc
@@ -67,6 +68,8 @@ class TalosDriver(Driver):
         self._proxies = [endpoint for endpoint in settings.endpoints if endpoint != settings.node]
         self._login = read_login(context, settings.secret_name)
         self._shutdown_sent = False
+        self._node_ip = ""
+        """Polled through the endpoints if they can no longer resolve the machine's name. It never gets a command."""
 
     def read(self) -> DeviceState:
         """Return ON if the Machine API responds, or NO_RESPONSE if the machine itself does not.
@@ -75,7 +78,12 @@ class TalosDriver(Driver):
             ConnectError: The machine may still be on. Its kernel responds but its API does not, or no endpoint does.
         """
         try:
-            self._call_any_endpoint("Version", Empty())
+            try:
+                self._call_any_endpoint(self._node, "Version", Empty())
+            except _ForwardError:
+                if not self._node_ip:
+                    raise
+                self._call_any_endpoint(self._node_ip, "Version", Empty())
         except _NoResponseError:
             return DeviceState.NO_RESPONSE
         except _RefusedError:
@@ -93,22 +101,28 @@ class TalosDriver(Driver):
 
     def power_off(self) -> None:
         """Shut down the machine. `force` skips Talos's own drain, because the operator has already drained it."""
+        if self._proxies:
+            with suppress(OSError, PowerError):  # Only the endpoints may know the name.
+                address = str(socket.getaddrinfo(self._node, _PORT)[0][4][0])
+                if address != self._node:
+                    self._call_any_endpoint(address, "Version", Empty())  # Only then does its silence mean off.
+                    self._node_ip = address
         self._shutdown_sent = True
         try:
-            self._call_any_endpoint("Shutdown", ShutdownRequest(force=True), is_power_command=True)
+            self._call_any_endpoint(self._node, "Shutdown", ShutdownRequest(force=True), is_power_command=True)
         except PowerError as error:
             self._shutdown_sent = isinstance(error, UnconfirmedError)
             raise
 
-    def _call_any_endpoint(self, method: str, request: Message, *, is_power_command: bool = False) -> None:
+    def _call_any_endpoint(self, node: str, method: str, request: Message, *, is_power_command: bool = False) -> None:
         """Call a method on the machine itself, or through the first endpoint that responds."""
         if not self._proxies:
-            self._call(self._node, method, request, is_power_command=is_power_command)
+            self._call(node, node, method, request, is_power_command=is_power_command)
             return
         problems = []
         for endpoint in list(self._proxies):
             try:
-                self._call(endpoint, method, request, is_power_command=is_power_command)
+                self._call(endpoint, node, method, request, is_power_command=is_power_command)
             except _EndpointDownError as error:
                 problems.append(str(error))
                 self._proxies.append(self._proxies.pop(0))  # Later calls try this endpoint last.
@@ -122,7 +136,7 @@ class TalosDriver(Driver):
 
     def _connect(self, endpoint: str) -> ssl.SSLSocket:
         try:
-            connection = socket.create_connection((endpoint, _PORT), _CONNECT_TIMEOUT)
+            connection = self.context.connect(endpoint, _PORT, _CONNECT_TIMEOUT)
         except OSError as error:
             message = f"cannot connect to {endpoint} ({describe_error(error)})"
             self.context.transcript.note(message)
@@ -144,8 +158,8 @@ class TalosDriver(Driver):
                     ) from error
                 raise _EndpointDownError(f"the Machine API of {endpoint} does not respond") from error
 
-    def _call(self, endpoint: str, method: str, request: Message, *, is_power_command: bool) -> None:
-        metadata = (("node", self._node),) if self._proxies else ()
+    def _call(self, endpoint: str, node: str, method: str, request: Message, *, is_power_command: bool) -> None:
+        metadata = (("node", node),) if self._proxies else ()
         path, body, transcript = f"{_SERVICE}/{method}", request.SerializeToString(), self.context.transcript
         transcript.sent("gRPC", path, "to", endpoint, data=dict(metadata) or None)
         try:
@@ -182,7 +196,7 @@ class TalosDriver(Driver):
             if _NO_RESPONSE_TEXT.search(text):
                 return _NoResponseError(message)
             is_refused = "connection refused" in text and "lookup" not in text
-            return (_RefusedError if is_refused else ConnectError)(message)
+            return (_RefusedError if is_refused else _ForwardError)(message)
         unknown_result = UnconfirmedError if is_power_command else BusyError
         error_class = CommandRejectedError if status in _REFUSAL_CODES else unknown_result
         return error_class(f"Talos returned an error: {detail}. See `talosctl dmesg`")
@@ -190,6 +204,10 @@ class TalosDriver(Driver):
 
 class _EndpointDownError(ConnectError):
     """The endpoint did not respond, or does not forward requests."""
+
+
+class _ForwardError(ConnectError):
+    """The endpoint failed in a way that shows nothing about the machine, for example in the name lookup."""
 
 
 class _NoResponseError(ConnectError):

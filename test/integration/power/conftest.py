@@ -1,6 +1,7 @@
 """Runs power requests in the test process against simulated devices."""
 
 import io
+import socket
 import time
 
 import pytest
@@ -95,6 +96,24 @@ class JobRunner:
 def limit_requests(monkeypatch):
     """Return a function that limits the real seconds of each request, because the clock cannot skip those."""
     return lambda seconds: monkeypatch.setattr(DriverContext, "request_timeout", lambda _: seconds)
+
+
+@pytest.fixture
+def dhcp_name(monkeypatch):
+    """Return a function that gives a machine a name, which resolves only until the machine receives a command."""
+
+    def register(machine):
+        resolve = socket.getaddrinfo
+
+        def resolve_until_the_command(host, *args, **kwargs):
+            if host == "desk.lan" and machine.commands():
+                raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+            return resolve("127.0.0.1" if host == "desk.lan" else host, *args, **kwargs)
+
+        monkeypatch.setattr(socket, "getaddrinfo", resolve_until_the_command)
+        return "desk.lan"
+
+    return register
 
 
 @pytest.fixture

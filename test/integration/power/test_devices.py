@@ -42,6 +42,30 @@ def test_redfish_error_names_a_standard_message_of_the_bmc(runner, tmp_path):
         assert "returned HTTP 400 (Base.1.8.ResourceInStandby; Standby)" in runner.messages[-1]
 
 
+def test_wrong_redfish_system_lists_the_ids_but_no_password(runner, tmp_path):
+    ids = ["System.Embedded.1", "437XR1138R2", "27946b59-9e44-4fa7-8e91-f3527a1ef094"]
+
+    class Chassis(Redfish):
+        def answer(self, *_):
+            password = self.secrets["password"]
+            return 200, {
+                "Members": [
+                    {"@odata.id": f"/Systems/{name}"} for name in (*ids, password.encode().hex()[:16].upper(), password)
+                ]
+            }
+
+    with Chassis(tmp_path) as bmc:
+        assert runner.switch(bmc, PowerAction.ON, system="1") is ExitCode.SETTING
+    assert runner.messages[-1].endswith(f"({'; '.join(ids)}; [withheld])")
+
+
+def test_address_that_can_never_work_fails_without_a_retry(runner, tmp_path):
+    runner.clock.end_at = 0.1
+    with Redfish(tmp_path) as bmc:
+        assert runner.switch(bmc, PowerAction.QUERY, address="http://::1") is ExitCode.SETTING
+    assert 'redfish.address: "http://::1" is invalid: put an IPv6 address in brackets' in runner.messages[-1]
+
+
 def test_redfish_follows_pagination_and_trailing_slash_redirects(runner, tmp_path):
     class Chassis(Redfish):
         def answer(self, method, path, query, body):
@@ -55,7 +79,7 @@ def test_redfish_follows_pagination_and_trailing_slash_redirects(runner, tmp_pat
     with Chassis(tmp_path) as bmc:
         assert runner.switch(bmc, PowerAction.ON) is ExitCode.SETTING
         assert (
-            "the BMC has 2 systems. Set system to one of the IDs that it lists at /redfish/v1/Systems"
+            "the BMC has 2 systems. Set system to one of the IDs that it lists at /redfish/v1/Systems (0; 1)"
             in runner.messages[-1]
         )
         assert runner.switch(bmc, PowerAction.ON, system="1") is ExitCode.DONE, runner.messages

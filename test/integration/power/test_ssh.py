@@ -9,6 +9,7 @@ from driver_pages import PageCommand, PageSlot
 
 from homelab_autoscaler.power.driver import DeviceState
 from homelab_autoscaler.power.drivers.ssh import SshDriver
+from homelab_autoscaler.power.evidence import Evidence
 from homelab_autoscaler.power.request import DriverStep, PowerAction, PowerRequest
 from homelab_autoscaler.power.result import ExitCode
 
@@ -51,7 +52,7 @@ def exiting_with(status):
     return Exiting
 
 
-def shut_down_and_cut(runner, host, plug, **settings):
+def shut_down_and_cut(runner, host, plug, /, **settings):
     plug.machine.on = True
     steps = DriverStep("ssh", host.settings() | settings), DriverStep("plug", plug.settings() | {"cutRunning": True})
     return runner.run(PowerRequest(PowerAction.OFF, steps, 180), [host], {"device": host.secrets | plug.secrets})
@@ -114,6 +115,44 @@ def test_custom_command_for_which_sudo_needs_a_password_stops_the_sequence(runne
         code = shut_down_and_cut(runner, host, plug, user="nobody", command="sudo systemctl poweroff")
         assert (code, host.commands(), plug.commands()) == (ExitCode.REJECTED, [], []), runner.messages
     assert "a password is required" in runner.messages[-1]
+
+
+@pytest.mark.partners
+@pytest.mark.parametrize(
+    "output",
+    [
+        # systemd 257. systemctl drops the part of logind's error that names the inhibitor.
+        "Call to Suspend failed: Access denied",
+        "Call to PowerOff failed: Access denied",
+        # systemd 252 and 257 with --check-inhibitors=yes.
+        'Operation inhibited by "backup" (PID 7 "systemd-inhibit", user root), reason is "busy".',
+    ],
+)
+def test_inhibitor_is_named_and_the_machine_keeps_its_power(runner, tmp_path, output):
+    with OpenSshMachine(tmp_path) as host, Shelly(tmp_path) as plug:
+        host.run_instead(f"echo '{output}' >&2; exit 1")
+        assert (shut_down_and_cut(runner, host, plug), plug.commands()) == (ExitCode.REJECTED, [])
+    assert "systemd-inhibit --list" in runner.messages[-1]
+    assert "sudo" not in runner.messages[-1]
+
+
+@pytest.mark.partners
+@pytest.mark.parametrize(
+    ("stays_on", "result"), [(False, (ExitCode.DONE, ["off"])), (True, (ExitCode.UNCONFIRMED, []))]
+)
+def test_shutdown_is_followed_after_the_name_stops_resolving(runner, tmp_path, dhcp_name, stays_on, result):
+    with OpenSshMachine(tmp_path) as host, Shelly(tmp_path) as plug:
+        host.machine.ignores_commands = stays_on
+        assert (shut_down_and_cut(runner, host, plug, host=dhcp_name(host)), plug.commands()) == result, runner.messages
+
+
+def test_later_step_notices_a_running_machine_whose_name_has_stopped_resolving(runner, tmp_path, dhcp_name):
+    with SshMachine(tmp_path) as host:
+        context, name = runner.context(host.secrets), dhcp_name(host)
+        driver = SshDriver(SshDriver.model.model_validate(host.settings() | {"host": name}), context)
+        driver.power_off()
+        driver.close()
+    assert Evidence(context, machine_ports=[(name, host.port)]).machine_answers()
 
 
 @pytest.mark.partners

@@ -3,7 +3,6 @@
 import base64
 import json
 import shlex
-import socket
 from datetime import timedelta
 
 import grpc
@@ -102,17 +101,24 @@ def test_only_a_machine_that_does_not_answer_the_endpoint_is_off(runner, machine
     assert machine.commands() == ["off"]
 
 
-def test_name_that_stops_resolving_does_not_show_that_the_machine_is_off(runner, machine, monkeypatch):
-    resolve = socket.getaddrinfo
+class Resolving(TalosMachine):
+    """As an endpoint, it cannot resolve the machine's name after the shutdown command."""
 
-    def resolve_until_the_shutdown(host, *args):
-        if host == "127.0.0.1" and machine.commands():
-            raise socket.gaierror(socket.EAI_AGAIN, "Temporary failure in name resolution")
-        return resolve(host, *args)
+    def _version(self, request, context):
+        if self.commands() and ("node", "desk.lan") in context.invocation_metadata():
+            context.abort(grpc.StatusCode.UNAVAILABLE, "dial tcp: lookup desk.lan: no such host")
+        return super()._version(request, context)
 
-    machine.machine.ignores_commands = True
-    monkeypatch.setattr(socket, "getaddrinfo", resolve_until_the_shutdown)
-    assert runner.switch(machine, PowerAction.OFF) is ExitCode.UNCONFIRMED, runner.messages
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("machine", [Resolving], indirect=True)
+@pytest.mark.parametrize("endpoints", [[], ["127.0.0.1"]], ids=["direct", "proxied"])
+@pytest.mark.parametrize("code", [ExitCode.DONE, ExitCode.UNCONFIRMED])
+def test_shutdown_is_followed_after_the_name_stops_resolving(runner, machine, dhcp_name, endpoints, code):
+    machine.machine.ignores_commands = code is ExitCode.UNCONFIRMED
+    assert runner.switch(machine, PowerAction.OFF, node=dhcp_name(machine), endpoints=endpoints) is code, (
+        runner.messages
+    )
 
 
 @pytest.mark.slow

@@ -36,10 +36,11 @@ def issue(organization, authority=None, key=None, age=timedelta()):
     if authority:
         ca_certificate, signer = authority
         issuer = ca_certificate.subject
+    names = [x509.IPAddress(ipaddress.ip_address("127.0.0.1")), x509.DNSName("desk.lan")]
     builder = (
         x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number(), now - _DAY, now + _DAY)
         .add_extension(x509.BasicConstraints(ca=authority is None, path_length=None), critical=True)
-        .add_extension(x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), critical=False)
+        .add_extension(x509.SubjectAlternativeName(names), critical=False)
     )
     return builder.sign(signer, None if isinstance(signer, Ed25519PrivateKey) else hashes.SHA256()), key
 
