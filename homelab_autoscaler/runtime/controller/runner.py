@@ -6,6 +6,7 @@
 | Any other `Result` | Reset the backoff | success |
 | `TerminalError` | Do not requeue | error |
 | `ConflictError` | Requeue with backoff, and log at debug level because conflicts are normal | error |
+| `NotFoundError` | The same, but log a warning if it keeps occurring | error |
 | Any other exception | Requeue with backoff at the same priority | error |
 
 The `result` label is that of the reconcile counter. An exception that indicates a bug, such as AssertionError or
@@ -24,7 +25,7 @@ from homelab_autoscaler.runtime import deadline
 from homelab_autoscaler.runtime.cache.event import CreateEvent, UpdateEvent
 from homelab_autoscaler.runtime.controller.handler import enqueue_self
 from homelab_autoscaler.runtime.controller.reconcile import LOW_PRIORITY, Reconciler, Request, Result, TerminalError
-from homelab_autoscaler.runtime.errors import ApiError, ConflictError, DeadlineExceededError
+from homelab_autoscaler.runtime.errors import ApiError, ConflictError, DeadlineExceededError, NotFoundError
 from homelab_autoscaler.runtime.queue import PriorityQueue, QueueMetrics, QueueShutDown
 
 if TYPE_CHECKING:
@@ -45,6 +46,8 @@ STALE_CACHE_DELAY = 0.1
 DEFAULT_SYNC_TIMEOUT = 120.0
 # No reconcile has the result "requeue". It is exported as 0 because controller-runtime dashboards add it to the others.
 _RESULTS = ("success", "error", "requeue", "requeue_after")
+_QUIET_NOT_FOUND_RETRIES = 8
+"""With the default backoff, the cache has about a second to notice that an object was deleted."""
 _BUG_ERRORS = (ArithmeticError, AssertionError, AttributeError, LookupError, NameError, RecursionError, TypeError)
 _log = structlog.get_logger("homelab_autoscaler.runtime.controller")
 
@@ -272,7 +275,8 @@ class ControllerRunner:
                 "reconcile failed with a terminal error", error=str(error), kind=self._kind, exc_info=error.__cause__
             )
             return
-        if isinstance(error, ConflictError):
+        is_just_deleted = isinstance(error, NotFoundError) and self.queue.retries(request) < _QUIET_NOT_FOUND_RETRIES
+        if isinstance(error, ConflictError) or is_just_deleted:
             _log.debug("reconcile conflicted with another write", error=str(error), kind=self._kind)
         elif isinstance(error, ApiError):
             _log.warning("reconcile failed", error=str(error), kind=self._kind)

@@ -12,7 +12,7 @@ from homelab_autoscaler.runtime.controller import CacheSyncError, ControllerRunn
 from homelab_autoscaler.runtime.controller.controller import ControllerSpec
 from homelab_autoscaler.runtime.controller.handler import enqueue_mapped, enqueue_owner, enqueue_self
 from homelab_autoscaler.runtime.controller.reconcile import LOW_PRIORITY
-from homelab_autoscaler.runtime.errors import ConflictError, DeadlineExceededError, TransportError
+from homelab_autoscaler.runtime.errors import ConflictError, DeadlineExceededError, NotFoundError, TransportError
 from homelab_autoscaler.runtime.metrics import Metrics
 
 REQUEST = Request("", "n1")
@@ -165,6 +165,14 @@ def test_conflict_is_retried_and_logged_at_debug_level(world):
         process(w)
     assert REQUEST in w.engine.queue.delayed()
     assert [entry["log_level"] for entry in logs] == ["debug"]
+
+
+def test_missing_object_is_logged_as_a_failure_only_if_it_stays_missing(world):
+    w = world(ScriptedReconciler(*[NotFoundError("deleted meanwhile", status=404)] * 9))
+    with structlog.testing.capture_logs() as logs:
+        for _ in range(9):
+            process(w)
+    assert [entry["log_level"] for entry in logs] == ["debug"] * 8 + ["warning"]
 
 
 @pytest.mark.requirement("RUNTIME-62")
