@@ -6,21 +6,18 @@ therefore never delays a slot. The Cluster API workers are started when they are
 
 from __future__ import annotations
 
-import threading
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime import ControllerBuilder, Result
 from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
-from homelab_autoscaler.schedule.backend.capi.workload.kubeconfig import kubeconfig_ref
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
 
 _MAX_WORKERS: Final = 256
-"""This many clusters must hang at the same time before another machine has to wait."""
-_BUSY_RETRY_SECONDS: Final = 0.2
+"""This many reconciles must hang at the same time before another machine has to wait."""
 
 
 def new_workload_clusters(manager: Manager, deps: ControllerDependencies) -> WorkloadClusters:
@@ -36,33 +33,20 @@ def new_workload_clusters(manager: Manager, deps: ControllerDependencies) -> Wor
     return clusters
 
 
-class _PerClusterLimiter:
-    """Runs at most one reconcile at a time for each kubeconfig Secret. The kill switch bypasses this limit."""
+class _ClusterApiReconciler:
+    """Reconciles a Cluster API machine, and releases its connection when it is gone."""
 
     def __init__(self, deps: ControllerDependencies, clusters: WorkloadClusters, inner: Reconciler) -> None:
         self._deps = deps
         self._clusters = clusters
         self._inner = inner
-        self._lock = threading.Lock()
-        self._busy: set[tuple[str, str]] = set()
 
     def reconcile(self, request: Request) -> Result:
         machine = self._deps.cached.schedules.get(request.name, request.namespace)
         if machine is None or machine.spec.slot_ref is not None:
             self._clusters.release(request)
             return Result()
-        if machine.spec.kill_switch:
-            return self._inner.reconcile(request)
-        secret = (machine.namespace, kubeconfig_ref(machine).name)
-        with self._lock:
-            if secret in self._busy:
-                return Result(requeue_after=_BUSY_RETRY_SECONDS)
-            self._busy.add(secret)
-        try:
-            return self._inner.reconcile(request)
-        finally:
-            with self._lock:
-                self._busy.remove(secret)
+        return self._inner.reconcile(request)
 
 
 class ClusterApiForwarder:
@@ -81,7 +65,7 @@ class ClusterApiForwarder:
             ControllerBuilder(manager, "cluster-api-schedule")
             .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
             .with_options(workers=_MAX_WORKERS)
-            .complete(_PerClusterLimiter(deps, clusters, inner))
+            .complete(_ClusterApiReconciler(deps, clusters, inner))
         )
         clusters.enqueue = self._controller.enqueue
 

@@ -145,8 +145,7 @@ def test_hanging_clusters_block_neither_other_machines_nor_the_shutdown(control_
             client.create_json(Secret, secret, namespace)
             create_machine(name, name)
         wait_for_hanging_reconciles(10)
-        create_machine("waits-for-its-turn", "far-0")
-        create_machine("killed", "far-0", killSwitch=True)
+        create_machine("may-be-reclaimed", "far-0")  # It does not wait for the other machine of its cluster.
         wait_for_hanging_reconciles(11)
         others = {
             "slot": {"metadata": {"name": "slot"}, "spec": {"slotRef": {"name": "m"}, "schedule": ALWAYS_CLOSED}},
