@@ -64,7 +64,21 @@ def pods_to_evict(actor: Actor, target: Node | ScheduledMachine) -> AffectedPods
 
 def pods_to_delete(actor: Actor, target: Node | ScheduledMachine) -> AffectedPods:
     """Return the pods that a reclaim of the machine deletes."""
+    require_known_node(target)
     return _list_pods(actor, target, needs_ejection)
+
+
+def require_known_node(target: Node | ScheduledMachine) -> None:
+    """Raise ActionError if the operator cannot find the machine's node, and so would not see a reclaim request."""
+    if not isinstance(target, Node) and _has_unknown_node(target):
+        raise ActionError(
+            f"cannot reclaim sm/{target.name}, because the operator has no access to its node. To remove the machine "
+            f"now, set spec.killSwitch to true. Its status is: {sanitize_message(target.status.message)}"
+        )
+
+
+def _has_unknown_node(machine: ScheduledMachine) -> bool:
+    return machine.status.node_ref is not None and not machine.status.node_ref.uid
 
 
 def find_waking_pod(actor: Actor, slot: Node) -> str:
@@ -98,6 +112,8 @@ def _list_pods(actor: Actor, target: Node | ScheduledMachine, is_removed: Callab
     if isinstance(target, Node):
         claims = list_claims_for_slots(actor.client, target.namespace, {target.name})
         node_name = recorded_node_name(next((claim for claim in claims if claim.active), None), target)
+    elif _has_unknown_node(target):
+        return AffectedPods((), "the operator cannot find the node")
     else:
         node_name = target.status.node_ref.name if target.status.node_ref else ""
     with node_client(actor, target) as client:

@@ -10,7 +10,7 @@ from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, ReclaimSour
 from homelab_autoscaler.actions.base import Actor, Outcome
 from homelab_autoscaler.actions.errors import ActionError
 from homelab_autoscaler.actions.lookup import list_slot_schedules, unreconciled_slots_warning
-from homelab_autoscaler.actions.pods import node_client
+from homelab_autoscaler.actions.pods import node_client, require_known_node
 from homelab_autoscaler.reclaim.auto_return import RECLAIM_ANNOTATIONS, field_disabled_by_reclaim
 from homelab_autoscaler.runtime import AlreadyExistsError, Client, MergePatch, NotFoundError, get_or_none
 
@@ -28,6 +28,7 @@ def reclaim(actor: Actor, target: Node | ScheduledMachine, reason: str = "") -> 
     """
     outcome = Outcome([f"{target.name} reclaimed"])
     if isinstance(target, ScheduledMachine):
+        require_known_node(target)
         with node_client(actor, target) as client:
             _reclaim_capi_machine(client, target, actor.with_name(reason))
     else:

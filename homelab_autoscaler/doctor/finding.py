@@ -39,6 +39,7 @@ class DoctorCheck(StrEnum):
     MAC_ADDRESSES = "MACAddresses"
     NODE_OBJECTS = "NodeObjects"
     RECLAIM_AGENT = "ReclaimAgent"
+    SCHEDULES = "Schedules"
     SCHEDULE_PROVIDERS = "ScheduleProviders"
     WORKLOAD_CLUSTERS = "WorkloadClusters"
     WAKE_ON_DEMAND = "WakeOnDemand"

@@ -6,14 +6,15 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.conditions import sanitize_message
-from homelab_api.fivespot.v1beta1 import MachineCondition
+from homelab_api.conditions import find_condition, sanitize_message
+from homelab_api.fivespot.v1beta1 import MachineCondition, MachinePhase, MachineReason
 from homelab_api.partial import UNREADABLE_FIX
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.agent_health import find_agent_problem
+from homelab_autoscaler.schedule.status import CANNOT_FOLLOW_REASONS
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.local_storage import StorageReason
@@ -24,6 +25,15 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.doctor.state import DoctorState
+
+_SCHEDULE_WARNINGS = frozenset(
+    {
+        MachineReason.CLUSTER_PAUSED,
+        MachineReason.DRAIN_TIMED_OUT,
+        MachineReason.MACHINE_UNHEALTHY,
+        MachineReason.NODE_PROTECTED,
+    }
+)
 
 
 def check_pools(state: DoctorState) -> Iterator[Finding]:
@@ -223,6 +233,22 @@ def check_reclaim_agents(state: DoctorState) -> Iterator[Finding]:
             message = f"killIfCommands has no effect because {problem.cause}."
             findings.append(report(message, f"node/{node.name}", fix=f"{problem.fix}."))
     yield from findings or [check.passed(f"The reclaim agent is ready on {len(nodes)} node(s).")]
+
+
+def check_schedules(state: DoctorState) -> Iterator[Finding]:
+    """Report the ScheduledMachines that cannot add or remove their machine."""
+    check, findings = DoctorCheck.SCHEDULES, []
+    for obj in state.schedules or ():
+        is_error = obj.status.phase is MachinePhase.ERROR
+        condition_type = MachineCondition.READY if is_error else MachineCondition.MACHINE_READY
+        entry = find_condition(obj.status.conditions, condition_type)
+        if entry is not None and (is_error or entry.reason in CANNOT_FOLLOW_REASONS | _SCHEDULE_WARNINGS):
+            report = check.warning if entry.reason in _SCHEDULE_WARNINGS else check.failed
+            fix = sanitize_message(f"See docs/reference/reasons.md#{entry.reason.lower()}.")
+            text = sanitize_message(f"{entry.reason}: {entry.message}")
+            findings.append(report(text, f"sm/{state.name_of(obj)}", fix=fix))
+    if state.schedules:
+        yield from findings or [check.passed(f"{len(state.schedules)} schedule(s) report no error.")]
 
 
 def check_schedule_providers(state: DoctorState) -> Iterator[Finding]:

@@ -369,6 +369,8 @@ WORKLOAD_CLUSTER_PERMISSIONS: Final = (
     ),
     Permission(PermissionScope.CLUSTER, "", "pods", ("delete", "list"), "drain; reclaim; state of the agents"),
     Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
+    Permission(PermissionScope.CLUSTER, "storage.k8s.io", "volumeattachments", ("list",), "wait for volumes to detach"),
+    Permission(PermissionScope.CLUSTER, "", "persistentvolumeclaims", ("get",), "find volumes of pods that stay"),
     *(permission for permission in MANAGER_PERMISSIONS if permission.scope is PermissionScope.AGENTS),
 )
 """What the user of a kubeconfig needs in a workload cluster. config/workload-cluster grants it to a ServiceAccount."""

@@ -186,7 +186,10 @@ def _removal_blocked_metric(schedules: Sequence[ScheduledMachine]) -> Metric:
             if condition.type == MachineCondition.MACHINE_READY
             and (
                 condition.reason in _REMOVAL_BLOCKED_REASONS
-                or (condition.reason in CLUSTER_PROBLEM_REASONS and schedule.status.shutdown_started_at is not None)
+                or (
+                    condition.reason in {*CLUSTER_PROBLEM_REASONS, MachineReason.CLUSTER_PAUSED}
+                    and schedule.status.shutdown_started_at is not None
+                )
             )
         ),
     )

@@ -41,7 +41,7 @@ _PHASE_REASONS: Final = {
     MachinePhase.EMERGENCY_REMOVE: MachineReason.EMERGENCY_RECLAIM,
 }
 """The default reason of each phase, used for the phase change event and the Ready condition."""
-_CANNOT_FOLLOW_REASONS: Final = frozenset(
+CANNOT_FOLLOW_REASONS: Final = frozenset(
     {MachineReason.SLOT_NOT_FOUND, MachineReason.SLOT_TAKEN, MachineReason.DELETION_STUCK}
 )
 """The reasons of the MachineReady condition that are a problem outside a window too."""
@@ -259,7 +259,7 @@ def _ready_condition(
     if machine is None or phase is MachinePhase.ERROR:
         is_followed = not requests_machine and phase is not MachinePhase.ERROR
         return new_condition(MachineCondition.READY, is_followed, reason, message)
-    if machine.reason in _CANNOT_FOLLOW_REASONS | CLUSTER_PROBLEM_REASONS and snapshot.schedule.enabled:
+    if machine.reason in CANNOT_FOLLOW_REASONS | CLUSTER_PROBLEM_REASONS and snapshot.schedule.enabled:
         return new_condition(MachineCondition.READY, False, machine.reason, machine.message)
     if not requests_machine:
         return new_condition(MachineCondition.READY, True, reason, message)
@@ -276,7 +276,8 @@ def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str
         # Use the Inactive message, because the Disabled one advises enabling the schedule, which would not end
         # this reclaim.
         phase = MachinePhase.INACTIVE
-    if phase is MachinePhase.TERMINATED:
+    is_being_removed = snapshot.observed.exists and snapshot.machine.spec.slot_ref is None
+    if phase is MachinePhase.TERMINATED and not is_being_removed:
         return "the kill switch keeps the machine out of the cluster. To bring it back, set spec.killSwitch to false"
     if phase is MachinePhase.DISABLED:
         fields = " and ".join(snapshot.machine.spec.disabled_fields)
@@ -285,7 +286,7 @@ def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str
         return snapshot.schedule.blocking_error or machine_text
     if phase is MachinePhase.INACTIVE:
         return f"the schedule does not request the machine: {schedule_text}"
-    if phase is MachinePhase.SHUTTING_DOWN:
+    if phase in {MachinePhase.SHUTTING_DOWN, MachinePhase.TERMINATED}:
         return _shutdown_message(snapshot, machine_text)
     return f"{machine_text}; {schedule_text}" if machine_text else schedule_text
 

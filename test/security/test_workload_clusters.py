@@ -172,7 +172,6 @@ class TwoClusters:
     def wait_until_removed(self, phase):
         self.until(phase, lambda: objects.status(self.management.get(SCHEDULE))["phase"] == phase)
         assert self.workload.list(PODS)["items"] == []
-        assert self.workload.request("GET", NODE).status == 404
 
 
 @pytest.fixture
@@ -223,7 +222,10 @@ def test_machine_follows_its_window_through_an_outage_a_rotation_and_a_reclaim(c
         "steam" in clusters.until("the agent is configured", lambda: workload.get(config_map))["data"]["reclaim.toml"]
     )
 
-    # The window closes while the cluster hangs.
+    # The window closes while the cluster hangs. Without a control plane, the drain needs the operator's permissions.
+    capi_cluster = f"/apis/cluster.x-k8s.io/v1beta2/namespaces/{NAMESPACE}/clusters/home"
+    with_control_plane = {"spec": management.get(capi_cluster)["spec"]}
+    management.patch(capi_cluster, {"spec": {"controlPlaneRef": None}})
     budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
     workload.create(budgets, {"metadata": {"name": "all"}, "spec": {"minAvailable": 1, "selector": {}}})
     clusters.relay.hangs = True
@@ -242,18 +244,21 @@ def test_machine_follows_its_window_through_an_outage_a_rotation_and_a_reclaim(c
     workload.delete(TOKEN_ANCHOR)
     clusters.wait_for("WorkloadClusterReachable", "rejects the credentials")
     workload.delete(f"{budgets}/all")
-    assert clusters.has_machine()
+    assert not objects.is_deleting(workload.get(f"{PODS}/work"))
     certificate = clusters.issue_certificate()
     clusters.store_kubeconfig(certificate)
     clusters.wait_until_removed("Inactive")
 
     # In the next window, a user reclaims the machine.
+    workload.delete(NODE)
+    management.patch(capi_cluster, with_control_plane)
     clusters.set_window(is_open=True)
     clusters.wait_for_node_and_run_pod()
     workload.create(budgets, {"metadata": {"name": "all"}, "spec": {"minAvailable": 1, "selector": {}}})
     output = cluster.command(admin, "reclaim", f"sm/{NAME}", "--yes", namespace=NAMESPACE)
     assert "default/work" in output
     clusters.wait_until_removed("Disabled")
+    assert workload.request("GET", NODE).status == 404
 
     published = orjson.dumps([management.get(SCHEDULE), management.list(f"/api/v1/namespaces/{NAMESPACE}/events")])
     assert not [value for value in (token | certificate).values() if value in published.decode() + cluster.log()]

@@ -271,13 +271,13 @@ spec:
                         type: string
                         maxLength: 316
                   spec:
-                    description: Spec of the object, passed on unchanged.
+                    description: Spec of the object, passed on unchanged. An empty spec is left out, unless the
+                      kind requires one.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 required:
                 - apiVersion
                 - kind
-                - spec
               infrastructureSpec:
                 description: The Cluster API infrastructure object to create for the machine.
                 type: object
@@ -317,13 +317,13 @@ spec:
                         type: string
                         maxLength: 316
                   spec:
-                    description: Spec of the object, passed on unchanged.
+                    description: Spec of the object, passed on unchanged. An empty spec is left out, unless the
+                      kind requires one.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 required:
                 - apiVersion
                 - kind
-                - spec
               machineTemplate:
                 description: Labels and annotations for the Cluster API Machine.
                 type: object
@@ -1116,13 +1116,13 @@ spec:
                         type: string
                         maxLength: 316
                   spec:
-                    description: Spec of the object, passed on unchanged.
+                    description: Spec of the object, passed on unchanged. An empty spec is left out, unless the
+                      kind requires one.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 required:
                 - apiVersion
                 - kind
-                - spec
               infrastructureSpec:
                 description: The Cluster API infrastructure object to create for the machine.
                 type: object
@@ -1162,13 +1162,13 @@ spec:
                         type: string
                         maxLength: 316
                   spec:
-                    description: Spec of the object, passed on unchanged.
+                    description: Spec of the object, passed on unchanged. An empty spec is left out, unless the
+                      kind requires one.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                 required:
                 - apiVersion
                 - kind
-                - spec
               machineTemplate:
                 description: Labels and annotations for the Cluster API Machine.
                 type: object

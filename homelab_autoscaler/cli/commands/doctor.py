@@ -58,6 +58,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     devices.check_power_meters,
     devices.check_mac_addresses,
     pool.check_reclaim_agents,
+    pool.check_schedules,
     pool.check_schedule_providers,
     pool.check_workload_clusters,
     features.check_wake_on_demand,

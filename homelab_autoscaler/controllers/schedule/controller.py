@@ -49,7 +49,6 @@ from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
 from homelab_autoscaler.schedule.backend.capi.cluster import CLUSTER_PROBLEM_REASONS, NodeCluster
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
-from homelab_autoscaler.schedule.grace import drain_timeout
 from homelab_autoscaler.schedule.resolver import RETRIED_REASONS, ScheduleProviderResolver, spot_schedule_status
 from homelab_autoscaler.schedule.snapshot import build_schedule_snapshot
 from homelab_autoscaler.schedule.status import build_schedule_status
@@ -77,6 +76,7 @@ _WARNING_DEDUPE_SECONDS: Final = 86400.0
 """The same warning event is published at most once a day."""
 _WARNING_REASONS: Final = CLUSTER_PROBLEM_REASONS | {
     MachineReason.DRAIN_TIMED_OUT,
+    MachineReason.MACHINE_UNHEALTHY,
     MachineReason.TAINT_OWNERSHIP_CONFLICT,
 }
 _EXPECTED_PROVIDER_REASONS: Final = frozenset({MachineReason.RESOLVED, MachineReason.PROVIDER_OUTDATED})
@@ -373,7 +373,6 @@ def _build_cluster_api_backend(
         management=management,
         workloads=workloads,
         clock=deps.clock,
-        drain_timeout=drain_timeout,
         disabler=ScheduleDisabler(deps.client, deps.recorder),
         force_after=timedelta(seconds=deps.settings.eject_force_after),
     )

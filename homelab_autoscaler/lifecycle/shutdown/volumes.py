@@ -51,7 +51,10 @@ class VolumeReader:
 
     def awaiting_detach(self, node: CoreNode) -> list[str]:
         """Return the attached volumes that should detach, leaving out those of pods that stay on the Node."""
-        attached = self.attached(node)
+        return self.unused(node, self.attached(node) or [])
+
+    def unused(self, node: CoreNode, attached: list[str]) -> list[str]:
+        """Return the volumes in `attached` that no pod that stays on the Node uses."""
         if not attached:
             return []
         pods, _ = list_unfinished_pods(self._client, node.name)  # The volumes of unread pods are awaited.

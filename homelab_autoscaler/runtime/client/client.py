@@ -233,15 +233,22 @@ class Client:
         """
         return self.create_json(type(obj), obj.to_json(), obj.metadata.namespace)
 
-    def create_json(self, kind: type[T], body: JsonObject, namespace: str | None, *, dry_run: bool = False) -> T:
+    def create_json(
+        self, kind: type[T], body: JsonObject, namespace: str | None, *, dry_run: bool = False, strict: bool = False
+    ) -> T:
         """Create an object from JSON, which can contain fields that the model lacks. See `create` for errors.
 
         apiVersion and kind are filled in. A dry run goes through validation and admission, but stores nothing.
+        With `strict`, the API server rejects unknown fields instead of dropping them.
         """
         body = {"apiVersion": kind.resource.api_version, "kind": kind.resource.kind, **body}
         name = body.get("metadata", {}).get("name", "")
         request_info = RequestInfo("create", kind, namespace or "", name, dry_run=dry_run)
-        query = {"fieldManager": self._field_manager, "dryRun": "All" if dry_run else None}
+        query = {
+            "fieldManager": self._field_manager,
+            "dryRun": "All" if dry_run else None,
+            "fieldValidation": "Strict" if strict else None,
+        }
         target = with_query(collection_path(kind.resource, namespace), query)
         created = self._decode(kind, self._request_json(request_info, "POST", target, body=body, repeatable=False))
         if not dry_run:

@@ -32,7 +32,7 @@ class RemovalCause(StrEnum):
     """Why a machine is removed."""
 
     WINDOW = "window"
-    """The window has closed or the schedule was disabled."""
+    """The window has closed, the schedule was disabled, or an unhealthy machine is replaced."""
     KILL_SWITCH = "kill-switch"
     """Remove the machine immediately, without a drain."""
     DELETION = "deletion"
@@ -45,7 +45,7 @@ class RemovalRequest:
 
     Attributes:
         cause: Why the machine is removed.
-        drain_start: When the drain may start. It stays the same across reconciles and manager restarts.
+        drain_start: When the drain may start. It can be the current time, so derive no deadline from it.
         drain_timeout: When the drain times out. Only the kill switch removes a machine whose pods cannot be evicted.
     """
 

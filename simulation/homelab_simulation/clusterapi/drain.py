@@ -16,21 +16,22 @@ VOLUME_ATTACHMENTS: Final = ResourceInfo(
     "storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", namespaced=False
 )
 _MIRROR_ANNOTATION: Final = "kubernetes.io/config.mirror"
+_DRAIN_LABEL: Final = "cluster.x-k8s.io/drain"
 
 
 async def drain(client: ApiClient, node: str) -> list[str]:
     """Cordon a node, request the eviction of its pods, and return the remaining pods as `namespace/name`.
 
-    DaemonSet pods and mirror pods are skipped. A pod whose eviction a PodDisruptionBudget blocks is retried on the next
-    call.
+    DaemonSet pods and mirror pods are skipped, and the drain label applies. A pod whose eviction a PodDisruptionBudget
+    blocks is retried on the next call.
     """
     node_path = resources.path(resources.NODES, name=node)
     if not objects.spec(await client.get(node_path)).get("unschedulable"):
         await client.patch(node_path, {"spec": {"unschedulable": True}})
     pods = (await client.list(resources.path(resources.PODS), fieldSelector=f"spec.nodeName={node}"))["items"]
-    remaining = [pod for pod in pods if _needs_eviction(pod)]
+    remaining = [pod for pod in pods if _needs_eviction(pod) and objects.labels(pod).get(_DRAIN_LABEL) != "skip"]
     for pod in remaining:
-        if not objects.is_deleting(pod):
+        if not objects.is_deleting(pod) and objects.labels(pod).get(_DRAIN_LABEL) != "wait-completed":
             await _evict(client, pod)
     return sorted("/".join(objects.key(pod)) for pod in remaining)
 

@@ -60,6 +60,8 @@ class ClusterApiKinds:
         cluster_spec = _object(
             paused=_BOOLEAN, controlPlaneRef=_reference(v1beta1=self.is_v1beta1), topology=_object(version=_STRING)
         )
+        # Like a KubeadmConfig, whose spec can be missing but not empty in v1beta2.
+        bootstrap_spec = _object(format=_STRING) | ({} if self.is_v1beta1 else {"minProperties": 1})
         return [
             _crd(self.cluster, spec=cluster_spec, status=_object(phase=_STRING)),
             _crd(
@@ -69,7 +71,9 @@ class ClusterApiKinds:
                 Node=".status.nodeRef.name",
                 Phase=".status.phase",
             ),
-            _crd(self.bootstrap, spec=_object(), status=_ready_status("dataSecretCreated", v1beta1=self.is_v1beta1)),
+            _crd(
+                self.bootstrap, spec=bootstrap_spec, status=_ready_status("dataSecretCreated", v1beta1=self.is_v1beta1)
+            ),
             _crd(
                 self.chassis,
                 spec=_CHASSIS_SPEC,
@@ -93,7 +97,7 @@ _CHASSIS_SPEC: Final = _object(
     providerID=_STRING,
     bootSeconds=_SECONDS,
     stopSeconds=_SECONDS,
-    fault={"type": "string", "enum": ["", "Fails", "Hangs", "NoNode", "NeverStops"]},
+    fault={"type": "string", "enum": ["", "Fails", "Hangs", "NoNode", "NeverStops", "NeedsOwner"]},
 )
 
 
@@ -133,6 +137,7 @@ def _machine_status(*, v1beta1: bool) -> JsonObject:
         return _object(
             **common,
             nodeRef=node,
+            v1beta2=_object(conditions=_conditions()),
             bootstrapReady=_BOOLEAN,
             infrastructureReady=_BOOLEAN,
             failureReason=_STRING,

@@ -3,14 +3,14 @@
 On creation, the Machine adopts its bootstrap and infrastructure objects and waits for both. It then waits for a node
 with its provider ID. The infrastructure object is a SimulatedChassis, which the code calls `chassis`.
 
-On deletion, these steps run in order: drain the node, wait for volumes to detach, then delete the infrastructure
-object, the bootstrap object and the node. The Machine's timeouts limit the first two steps. A timeout that is 0 or
-unset means no limit.
+On deletion, these steps run in order: wait for pre-drain hooks, drain the node, wait for volumes to detach, wait for
+pre-terminate hooks, then delete the infrastructure object, the bootstrap object and the node. The Machine's timeouts
+limit the drain and the detach. A timeout that is 0 or unset means no limit.
 
-A Machine whose Cluster is missing or paused is not reconciled, even when it is being deleted. If the Cluster has no
-`controlPlaneRef`, the node is neither drained nor deleted.
+A Machine that is paused, or whose Cluster is missing or paused, is not reconciled, even when it is being deleted. If
+the Cluster has no `controlPlaneRef` or is being deleted, the first three steps are skipped and the node is not deleted.
 
-Not simulated: control planes made of Machines, lifecycle hooks, version conversion and health checks.
+Not simulated: control planes made of Machines, MachineDrainRules, version conversion and health checks.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ FINALIZER: Final = "machine.cluster.x-k8s.io"
 SKIP_DRAIN: Final = "machine.cluster.x-k8s.io/exclude-node-draining"
 SKIP_DETACH: Final = "machine.cluster.x-k8s.io/exclude-wait-for-node-volume-detach"
 _CLUSTER_NAME_LABEL: Final = "cluster.x-k8s.io/cluster-name"
+_PAUSED: Final = "cluster.x-k8s.io/paused"
 _REQUEUE_SECONDS: Final = 20.0
 """Seconds between retries of an unfinished step, such as a drain or a volume detach check."""
 
@@ -100,12 +101,12 @@ class MachineController(Controller[ObjectKey]):
         if machine is None:
             return None
         cluster = await ignore_not_found(self.client.get(resources.path(self._kinds.cluster, *cluster_key(machine))))
-        if cluster is None or objects.spec(cluster).get("paused"):
+        if cluster is None or objects.spec(cluster).get("paused") or _PAUSED in objects.annotations(machine):
             return None
         if objects.is_deleting(machine):
             if FINALIZER not in objects.finalizers(machine):
                 return None
-            has_control_plane = bool(objects.spec(cluster).get("controlPlaneRef"))
+            has_control_plane = bool(objects.spec(cluster).get("controlPlaneRef")) and not objects.is_deleting(cluster)
             return await self._reconcile_delete(machine, has_control_plane=has_control_plane)
         return await self._reconcile_normal(machine)
 
@@ -216,6 +217,9 @@ class MachineController(Controller[ObjectKey]):
         if pending is not None:
             await self._set_deleting_condition(machine, pending)
             return self._requeue_seconds
+        if hooks := _describe_hooks(machine, "pre-terminate"):
+            await self._set_deleting_condition(machine, hooks, reason="WaitingForPreTerminateHook")
+            return None
         spec = objects.spec(machine)
         references = (
             (self._kinds.chassis, spec["infrastructureRef"]),
@@ -232,6 +236,8 @@ class MachineController(Controller[ObjectKey]):
 
     async def _drain_and_detach(self, machine: JsonObject, node_name: str) -> str | None:
         """Drain the node and check its volumes. Return a message about what is pending, or None when done."""
+        if hooks := _describe_hooks(machine, "pre-drain"):
+            return hooks
         machine_annotations = objects.annotations(machine)
         if SKIP_DRAIN not in machine_annotations and not await self._start_or_check_timeout(
             machine, timeout_field="nodeDrainTimeout", start_field="nodeDrainStartTime"
@@ -274,9 +280,12 @@ class MachineController(Controller[ObjectKey]):
             await ignore_not_found(self.client.delete(target, {"preconditions": {"uid": objects.uid(obj)}}))
         return await ignore_not_found(self.client.get(target)) is None
 
-    async def _set_deleting_condition(self, machine: JsonObject, text: str) -> None:
-        entry = {"type": "Deleting", "status": "True", "reason": "Deleting", "message": text}
-        await self._patch_status(machine, {"phase": "Deleting", "conditions": [entry]})
+    async def _set_deleting_condition(self, machine: JsonObject, text: str, reason: str = "Deleting") -> None:
+        status: JsonObject = {"conditions": [{"type": "Deleting", "status": "True", "reason": reason, "message": text}]}
+        if self._kinds.is_v1beta1:
+            hook = {"type": "PreTerminateDeleteHookSucceeded", "status": "False"}
+            status = {"v1beta2": status, "conditions": [hook] if reason == "WaitingForPreTerminateHook" else []}
+        await self._patch_status(machine, {"phase": "Deleting", **status})
 
     async def _patch(self, machine: JsonObject, body: JsonObject) -> JsonObject:
         return await self.client.patch(resources.path(self._kinds.machine, *objects.key(machine)), body)
@@ -288,6 +297,12 @@ class MachineController(Controller[ObjectKey]):
         except ApiStatusError as error:
             if error.code != 404:
                 raise
+
+
+def _describe_hooks(machine: JsonObject, stage: str) -> str:
+    prefix = f"{stage}.delete.hook.machine.cluster.x-k8s.io"
+    hooks = sorted(key for key in objects.annotations(machine) if key.startswith(prefix))
+    return f"waiting for the hooks {', '.join(hooks)}" if hooks else ""
 
 
 def _failure_fields(chassis: JsonObject) -> JsonObject:

@@ -71,6 +71,7 @@ class ChassisController(Controller[ObjectKey]):
     * `Hangs` never boots.
     * `NoNode` boots without a kubelet.
     * `NeverStops` keeps the finalizer until the fault is removed.
+    * `NeedsOwner` keeps the finalizer unless a Machine owns the object.
     """
 
     component = "simulated-chassis-controller"
@@ -154,6 +155,8 @@ class ChassisController(Controller[ObjectKey]):
     async def _reconcile_delete(self, chassis: JsonObject) -> float | None:
         """Stop the kubelet after `stopSeconds` and remove the finalizer. Power state is not modeled here."""
         if _FINALIZER not in objects.finalizers(chassis) or objects.spec(chassis).get("fault") == "NeverStops":
+            return None
+        if objects.spec(chassis).get("fault") == "NeedsOwner" and owning_machine(chassis) is None:
             return None
         deleted_at = objects.parse_time(objects.metadata(chassis)["deletionTimestamp"])
         waited = 0.0 if deleted_at is None else (self.clock.now() - deleted_at).total_seconds()

@@ -141,7 +141,7 @@ def test_manual_return_resets_return_count(cluster):
 
 @pytest.mark.requirement("RECLAIM-14")
 def test_reclaim_command_ignores_same_named_node_of_another_cluster(cluster):
-    elsewhere = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "host"}}}
+    elsewhere = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "host", "uid": "other"}}}
     with pytest.raises(ActionError, match="is not in the cluster"):
         reclaims.reclaim(
             Actor(cluster.client, cluster.clock),

@@ -14,6 +14,10 @@ from harness.pool import PodDisruptionBudget
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Pod, Secret
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.actions.errors import ActionError
+from homelab_autoscaler.actions.pods import pods_to_delete
+from homelab_autoscaler.actions.reclaims import reclaim
 from homelab_autoscaler.doctor.pool import check_workload_clusters
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
@@ -63,10 +67,6 @@ def wait_until_removed(world):
     world.until("the Cluster API objects are gone", lambda: not world.capi_objects(), within=120)
 
 
-def operator_pod_writes(world):
-    return [write.name for write in world.node_server.writes if write.resource == "pods" and "manager" in write.user]
-
-
 def deny_secrets(world):
     denial = 403, orjson.dumps({"kind": "Status", "reason": "Forbidden", "code": 403})
     world.intercept_requests(lambda _, target: denial if "/secrets/" in target else None)
@@ -109,10 +109,10 @@ def test_node_is_tainted_configured_and_drained_in_its_workload_cluster(running)
     edit(running, schedule=CLOSED)
     running.run(30)
     assert running.web_node.spec.unschedulable
-    assert "lab/work: a PodDisruptionBudget" in reported(running, "MachineReady")[1]
+    assert "lab/work" in reported(running, "MachineReady")[1]
     running.node_client.delete(PodDisruptionBudget, "never", "lab")
     wait_until_removed(running)
-    assert operator_pod_writes(running) == ["work"]
+    assert pods(running) == []
 
 
 @pytest.mark.slow
@@ -165,7 +165,7 @@ def test_machine_stays_until_its_cluster_can_be_used_again(running, outage):
     assert TOKEN not in f"{running.scheduled_machine('web').status} {running.reported}"
     end_outage(running)
     wait_until_removed(running)
-    assert operator_pod_writes(running) == ["work"]
+    assert pods(running) == []
 
 
 @pytest.mark.matrix
@@ -263,7 +263,7 @@ def test_running_machine_is_drained_in_its_cluster_after_a_spec_change(running, 
     running.store_kubeconfig(kubeconfig(), "restricted", "config")
     edit(running, schedule=CLOSED, **spec)
     wait_until_removed(running)
-    assert operator_pod_writes(running) == ["work"]
+    assert pods(running) == []
     assert len(running.connections) == 1
 
 
@@ -307,3 +307,15 @@ def test_machine_without_a_readable_secret_is_in_the_management_cluster(outage):
         world.start_machine(nodeTaints=[TAINT])
         assert [taint.to_json() for taint in world.web_node.spec.taints] == [TAINT]
         assert (reported(world), world.connections) == (("", ""), [])
+
+
+@pytest.mark.slow
+def test_secret_that_the_operator_may_not_read_is_named_in_the_status_and_by_reclaim(world):
+    world.client.delete(CoreNode, "web")
+    deny_secrets(world)
+    world.define()
+    world.run(30)
+    assert "enabled=true" not in reported(world, "MachineReady")[1]
+    for action in (pods_to_delete, reclaim):
+        with pytest.raises(ActionError, match=r'"home-kubeconfig".*secretNames'):
+            action(Actor(world.client, world.clock), world.scheduled_machine("web"))

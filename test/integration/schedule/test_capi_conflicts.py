@@ -16,7 +16,7 @@ def kind_of(world, part):
 
 def body_of(world, part, **metadata):
     """Build a Machine, bootstrap or infrastructure object named `web`."""
-    spec = {}
+    spec = {"format": "ignition"} if part == "bootstrap" else {}
     if part == "machine":
         kinds = world.capi.kinds
         spec = {"clusterName": "home", "bootstrap": {}, "infrastructureRef": {"kind": kinds.chassis.kind, "name": "x"}}

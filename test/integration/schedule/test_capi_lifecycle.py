@@ -7,7 +7,7 @@ from virtual.cluster import run_sync
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ANNOTATION_MACHINE_UID, ScheduledMachine
 from homelab_autoscaler.runtime import MergePatch, TransportError
-from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN
+from homelab_autoscaler.schedule.backend.capi.objects import DRAIN_HOOK, SKIP_DETACH, SKIP_DRAIN
 from kube_sandbox.apimachinery import resources
 
 TEN_MINUTES = 600
@@ -30,13 +30,9 @@ def statuses(world):
     return {entry.type: entry.status for entry in world.read().status.conditions}
 
 
-def deletion_timeouts(world):
-    """Return the Machine's drain, volume detach and node deletion timeouts."""
-    spec = world.machine["spec"]
-    fields = ("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout")
-    if world.capi.kinds.is_v1beta1:
-        return [spec.get(name) for name in fields]
-    return [spec["deletion"].get(f"{name}Seconds") for name in fields]
+def remove_control_plane(world):
+    """Make Cluster API skip its drain, so that the operator drains the node."""
+    world.patch(world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
 
 
 @pytest.mark.exhaustive
@@ -59,14 +55,6 @@ def test_window_creates_machine_and_closing_removes_all_objects(world):
     assert not world.reconciler.errors
 
 
-def remove_timeouts(world):
-    """Remove the timeouts, as on Machines from finos/5-spot. Cluster API then drains indefinitely."""
-    no_timeouts = dict.fromkeys(("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout"))
-    return world.patch(
-        world.capi.kinds.machine, "web", {"spec": no_timeouts if world.capi.kinds.is_v1beta1 else {"deletion": None}}
-    )
-
-
 @pytest.mark.requirement("SCHEDULE-44")
 def test_references_are_recorded_before_objects_are_created(world):
     world.define()
@@ -80,9 +68,9 @@ def test_references_are_recorded_before_objects_are_created(world):
 
 @pytest.mark.exhaustive
 @both_versions
-def test_machine_has_uid_annotation_labels_and_deletion_timeouts(world):
+def test_machine_has_uid_annotation_and_labels(world):
     template = {"labels": {"rack": "3"}, "annotations": {"note": "mine"}}
-    made = world.define(machineTemplate=template, nodeDrainTimeout="0s")
+    made = world.define(machineTemplate=template)
     world.wait_until_ready()
     machine = world.machine
     assert "ownerReferences" not in machine["metadata"]
@@ -93,25 +81,6 @@ def test_machine_has_uid_annotation_labels_and_deletion_timeouts(world):
         "cluster.x-k8s.io/cluster-name": "home",
         "app.kubernetes.io/managed-by": "homelab-autoscaler",
     }
-    assert deletion_timeouts(world) == (["1s", "5m0s", "10s"] if world.capi.kinds.is_v1beta1 else [1, 300, 10])
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-48")
-def test_node_is_cordoned_and_drained_before_machine_deletion(world):
-    world.define()
-    world.wait_until_ready()
-    world.create_pod("a")
-    world.run(5)
-    world.set_window(is_open=False)
-    world.run(0.5)
-    node = world.node()
-    assert node.spec.unschedulable
-    assert "draining node web: waiting for pods to terminate. The drain times out at " in world.reported()[1]
-    assert node.metadata.annotations[names.ANNOTATION_CORDONED_BY] == "drain"
-    assert world.machine["metadata"].get("deletionTimestamp") is None
-    world.until("gone", lambda: not world.capi_objects, within=60)
-    assert world.raw(resources.PODS, "a") is None
 
 
 @pytest.mark.exhaustive
@@ -163,7 +132,7 @@ def test_manually_deleted_machine_is_drained_and_recreated(world):
     world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
-    before = remove_timeouts(world)["metadata"]["uid"]
+    before = world.machine["metadata"]["uid"]
     world.delete_object(world.capi.kinds.machine)
     world.until("timed out", lambda: world.reported()[0] == "DrainTimedOut")
     run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
@@ -229,11 +198,14 @@ def test_stuck_deletion_is_reported_and_can_be_abandoned(world):
     assert "chassis" in world.capi_objects
 
 
-def test_machine_is_deleted_even_when_patch_is_denied(world):
+def test_only_the_kill_switch_deletes_a_machine_whose_patch_is_denied(world):
     world.define()
     world.wait_until_ready()
     world.deny("machines", methods=("PATCH",))
     world.set_window(is_open=False)
+    world.run(60)
+    assert world.reported()[0] == "DeletionStuck"
+    world.edit(killSwitch=True)
     world.until("gone", lambda: not world.capi_objects)
 
 
@@ -266,7 +238,7 @@ def test_foreground_deletion_still_waits_for_drain(world):
     run_sync(world.admin.delete(path, {"propagationPolicy": "Foreground"}))
     world.reconciler.wake()
     world.run(60)
-    for part in (world.machine, world.bootstrap, world.chassis):
+    for part in (world.bootstrap, world.chassis):
         assert part["metadata"].get("deletionTimestamp") is None
     run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
     world.until("gone", lambda: world.read() is None)
@@ -287,12 +259,10 @@ def test_workload_cluster_node_is_drained_by_cluster_api(world):
     assert world.reported()[0] == "WorkloadCluster"
     assert world.reported("NodeTainted")[0] == "NoNodeYet"
     assert reconcile_and_get_delay(world) == 60
-    remove_timeouts(world)
     world.set_window(is_open=False)
     world.run(0)
     assert world.machine["metadata"]["deletionTimestamp"]
     assert skip_annotations(world.machine) == set()
-    assert deletion_timeouts(world)[0] in {"0s", 0}, "Cluster API treats zero as no limit"
     world.until("gone", lambda: not world.capi_objects)
     assert world.writes("nodes") == []
 
@@ -315,7 +285,8 @@ def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-48")
 def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_reports_its_timeout(world):
-    world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
+    world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="10s")
+    remove_control_plane(world)
     world.wait_until_ready()
     for name in "abcd":
         world.create_pod(name, app="db")
@@ -324,56 +295,50 @@ def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_report
     world.set_window(is_open=False)
     assert reconcile_and_get_delay(world) == 10
     assert world.until("cordoned", lambda: world.node().spec.unschedulable) == 10
+    world.run(5)
     pods = "; ".join(f"lab/{name}: a PodDisruptionBudget blocks its eviction" for name in "abc")
     assert f"draining node web: {pods} and 1 more. The drain times out at " in world.reported()[1]
     run_sync(world.admin.delete(resources.path(resources.PODS, NAMESPACE, "d"), {"gracePeriodSeconds": 0}))
-    assert reconcile_and_get_delay(world) == 1
+    assert reconcile_and_get_delay(world) == 5
     assert statuses(world) == {"MachineReady": "False"}
     assert f"draining node web: {pods}. The drain times out at " in world.reported()[1]
     assert world.until("timed out", lambda: world.reported()[0] == "DrainTimedOut") == 5
     world.run(60)
     assert world.reported()[0] == "DrainTimedOut"
     assert "a PodDisruptionBudget blocks its eviction" in world.reported()[1]
-    assert world.machine["metadata"].get("deletionTimestamp") is None
+    assert world.chassis["metadata"].get("deletionTimestamp") is None
     run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
-    world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp"), within=60)
-    assert skip_annotations(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
+    world.until("gone", lambda: not world.capi_objects, within=60)
 
 
 def test_drain_reports_its_timeout_when_pod_lists_keep_failing(world):
     world.define(FAST, nodeDrainTimeout="20s")
+    remove_control_plane(world)
     world.wait_until_ready()
     failing = world.deny("pods", methods=("GET",), error=(500, "InternalError"))
     world.delete()
     world.until("timed out", lambda: world.reported()[0] == "DrainTimedOut", within=60)
     assert "draining node web: cannot list its pods: no. The machine stays" in world.reported()[1]
-    assert world.machine["metadata"].get("deletionTimestamp") is None
+    assert world.chassis["metadata"].get("deletionTimestamp") is None
     failing.clear()
     world.until("gone", lambda: not world.capi_objects)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("plural", "method", "message", "seconds_late"),
-    [("nodes", "PATCH", "cordon failed: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],
+    ("plural", "method", "message"), [("nodes", "PATCH", "cordon failed: no"), ("pods", "POST", "failed: no")]
 )
-def test_denied_drain_is_retried_every_15_seconds_and_keeps_the_machine_after_its_timeout(
-    world, plural, method, message, seconds_late
-):
+def test_denied_drain_keeps_the_machine_after_its_timeout(world, plural, method, message):
     world.define(FAST, nodeDrainTimeout="20s")
+    remove_control_plane(world)
     world.wait_until_ready()
     world.create_pod("a")
     world.deny(plural, methods=(method,))
     world.delete()
-    assert reconcile_and_get_delay(world) == 15
+    world.run(30)
     assert message in world.reported()[1]
-    world.run(15)
-    assert reconcile_and_get_delay(world) == 5
-    world.reconciler.due = None
-    world.run(5 + seconds_late)
-    assert reconcile_and_get_delay(world) == 15
     assert world.reported()[0] == "DrainTimedOut"
-    assert "deletionTimestamp" not in world.machine["metadata"]
+    assert "deletionTimestamp" not in world.chassis["metadata"]
 
 
 @pytest.mark.parametrize("method", ["POST", "PATCH", "DELETE"])
@@ -390,13 +355,14 @@ def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, 
     assert [error.message for error in world.reconciler.errors] == ["no reply"]
     outage.clear()
     world.run(1)
-    assert skip_annotations(world.machine) == (set() if method == "POST" else {SKIP_DRAIN, SKIP_DETACH})
+    last = next(write for write in world.log()[::-1] if write.resource == "machines" and write.verb != "patch")
+    assert (DRAIN_HOOK in last.after["metadata"]["annotations"]) == (method != "POST")
 
 
 @pytest.mark.parametrize(("plural", "method"), [("machines", "GET"), ("nodes", "PATCH")])
 def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(world, plural, method):
     made = world.define(FAST)
-    world.patch(world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
+    remove_control_plane(world)
     world.wait_until_ready()
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)

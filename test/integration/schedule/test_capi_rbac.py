@@ -41,7 +41,7 @@ def test_lifecycle_needs_exactly_the_cluster_api_permissions():
         world.until("gone", lambda: not world.capi_objects)
         # Create objects as finos/5-spot leaves them, so that the operator must annotate them.
         for kind in (kinds.bootstrap, kinds.chassis):
-            world.create(kind, {"metadata": {"name": "web", "labels": {LABEL_SCHEDULED_MACHINE: "web"}}, "spec": {}})
+            world.create(kind, {"metadata": {"name": "web", "labels": {LABEL_SCHEDULED_MACHINE: "web"}}})
         world.set_window(is_open=True)
         world.wait_until_ready()
         world.create_pod("work")

@@ -165,11 +165,9 @@ def test_old_node_is_restored_when_machine_returns_under_new_name(tainted_world)
 
 @pytest.mark.exhaustive
 def test_reopened_window_removes_own_cordon_but_not_manual_cordon(tainted_world):
-    tainted_world.create_pod("kept", app="db")
-    tainted_world.run(5)
-    tainted_world.create_pdb("db", app="db")
+    tainted_world.deny("machines", methods=("DELETE",))
     tainted_world.set_window(is_open=False)
-    tainted_world.run(5)
+    tainted_world.until("cordoned", lambda: tainted_world.node().spec.unschedulable)
     tainted_world.set_window(is_open=True)
     tainted_world.run(1)
     assert not tainted_world.node().spec.unschedulable

@@ -21,7 +21,7 @@ def test_five_spot_objects_are_adopted_and_later_deleted(world):
     kinds = world.capi.kinds
     bootstrap, chassis = (object_ref(world, kind) for kind in (kinds.bootstrap, kinds.chassis))
     for kind in (kinds.bootstrap, kinds.chassis):
-        world.create(kind, {"metadata": {"name": "web", "labels": labels}, "spec": {}})
+        world.create(kind, {"metadata": {"name": "web", "labels": labels}})
     owner = made.owner_reference(controller=True, block_owner_deletion=True).to_json()
     spec = {"clusterName": "home", "bootstrap": {"configRef": bootstrap}, "infrastructureRef": chassis}
     metadata = {"name": "web", "labels": labels, "ownerReferences": [owner]}

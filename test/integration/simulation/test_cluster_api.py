@@ -20,7 +20,7 @@ def create_machine(world, **seconds):
     """Create a Machine with the given timeouts in seconds and wait until it has a node."""
     kinds = world.capi.kinds
     for kind in (kinds.bootstrap, kinds.chassis):
-        world.create(kind, {"metadata": {"name": "web"}, "spec": {}})
+        world.create(kind, {"metadata": {"name": "web"}})
     bootstrap, chassis = (
         {"kind": kind.kind, "name": "web", **({} if kinds.is_v1beta1 else {"apiGroup": kind.group})}
         for kind in (kinds.bootstrap, kinds.chassis)

@@ -15,7 +15,6 @@ from virtual.cluster import InProcessTransport, VirtualClock, run_sync
 from capi.reconciler import BackendReconciler
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.meta import parse_duration
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
@@ -62,7 +61,6 @@ def build_backend(client, clock, node):
         management=management,
         workloads=None,
         clock=clock,
-        drain_timeout=lambda machine: parse_duration(machine.spec.node_drain_timeout),
         disabler=ScheduleDisabler(client, NullRecorder()),
         force_after=timedelta(seconds=10),
     )
@@ -155,8 +153,8 @@ class CapiBackendHarness:
         if previous is not None:
             self.reconciler.open = previous.open
 
-    def _count_write(self, method, *_):
-        if method == "GET":
+    def _count_write(self, method, target, *_):
+        if method == "GET" or "dryRun" in target:
             return
         self.write_count += 1
         if self.crash_after_write == self.write_count:
@@ -166,7 +164,7 @@ class CapiBackendHarness:
     def deny(self, plural, meanwhile=lambda: None, methods=("POST",), error=(403, "Forbidden")):
         """Respond with an error to these methods on a resource. Clear the returned list to stop.
 
-        `meanwhile` is called on each denial, before the backend sees the response.
+        `meanwhile` is called on each denial, before the backend sees the response. Dry runs are not denied.
         """
         self._denied = [plural]
         self._on_denial = meanwhile
@@ -176,6 +174,8 @@ class CapiBackendHarness:
 
     def _maybe_deny(self, method, target):
         if not self._denied or method not in self._methods or not set(self._denied) & set(re.split("[/?]", target)):
+            return None
+        if "dryRun" in target:
             return None
         self._on_denial()
         code, reason = self._error

@@ -128,7 +128,7 @@ class BackendReconciler:
             status["reclaim"] = outcome.reclaim.to_replacement_patch()
         written = self._client.patch_status(machine, status)
         changed = written.metadata.resource_version != machine.metadata.resource_version
-        if changed or (outcome is not None and outcome.refs is not None):
+        if changed or (outcome is not None and outcome.refs is not None and not outcome.error):
             self.due = now
         elif outcome is not None:
             self.due = outcome.requeue_at

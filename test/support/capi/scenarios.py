@@ -14,7 +14,7 @@ from harness.schedule_provider import NOT_READY, REPLACE_INLINE, ThirdPartyProvi
 from virtual.cluster import run_sync
 
 from capi.monitor import DRAIN_SECONDS, GRACE_SECONDS
-from homelab_api import names
+from homelab_api.core import Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime import NotFoundError
 
@@ -40,8 +40,9 @@ def _window(begin="09:00", end="18:00"):
     return {"windows": [{"from": begin, "to": end}]}
 
 
-def _create_schedule(cluster, begin="09:00"):
+def _create_schedule(cluster, begin="09:00", **options):
     cluster.define(
+        **options,
         schedule=_window(begin),
         gracefulShutdownTimeout=f"{GRACE_SECONDS}s",
         nodeDrainTimeout=f"{DRAIN_SECONDS}s",
@@ -77,21 +78,28 @@ def booting(cluster):
 
 
 def partly_created(cluster):
-    """Start with only the bootstrap object, because creating the infrastructure object is denied."""
+    """Start with only the bootstrap object, because creating the infrastructure object is denied after its dry run."""
     denial = 403, orjson.dumps({"kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403})
     cluster.intercept_requests(
-        lambda method, target: denial if method == "POST" and "/simulatedchassis" in target else None
+        lambda method, target: (
+            denial if method == "POST" and "/simulatedchassis" in target and "dryRun" not in target else None
+        )
     )
     _create_schedule(cluster)
     _wait_for_phase(cluster, "Error")
     assert cluster.capi_objects() == [cluster.kinds.bootstrap]
 
 
-def running(cluster):
+def running(cluster, **options):
     """Start with a ready machine that runs a pod."""
-    _create_schedule(cluster)
+    _create_schedule(cluster, **options)
     _wait_until_ready(cluster)
     cluster.create_pod("work", "web")
+
+
+def without_control_plane(cluster):
+    """Start with a running machine whose node Cluster API does not drain."""
+    running(cluster, keep_nodes=True)
 
 
 def in_grace(cluster):
@@ -103,7 +111,7 @@ def in_grace(cluster):
 
 def in_drain(cluster):
     in_grace(cluster)
-    cluster.wait("draining", lambda: any(taint.key == names.TAINT_DRAINING for taint in cluster.web_node.spec.taints))
+    cluster.wait("draining", lambda: "lab/work" in cluster.scheduled_machine("web").status.message)
 
 
 def terminated(cluster):
@@ -161,6 +169,12 @@ def requested_again(cluster):
     _wait_until_ready(cluster)
 
 
+def requested_and_unblocked(cluster):
+    """Open the window during the drain, which cannot be undone, and let the drain finish."""
+    cluster.node_client.delete(PodDisruptionBudget, "never", "lab")
+    requested_again(cluster)
+
+
 def invalid_time_zone(cluster):
     """Set an invalid time zone, then fix it."""
     cluster.apply_schedule("web", schedule={"timezone": "Europe/Nowhere"})
@@ -194,6 +208,7 @@ def reclaimed_and_enabled_with_provider(cluster):
 def deleted(cluster):
     with suppress(NotFoundError):  # Its PodDisruptionBudget would keep the machine.
         cluster.node_client.delete(PodDisruptionBudget, "never", "lab")
+        cluster.node_client.delete(Pod, "work", "lab")  # Cluster API retries an eviction only every 20 seconds.
     cluster.client.delete(ScheduledMachine, "web", "lab")
     cluster.wait(
         "everything is deleted", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config()
@@ -227,11 +242,10 @@ CAPI_SCENARIOS = tuple(
             (running, action, _ONCE)
             for action in (window_closes, invalid_time_zone, kill_switch_set, reclaimed, namespace_deleted)
         ),
-        *(
-            (before, action, _ONCE)
-            for before in (in_grace, in_drain)
-            for action in (requested_again, kill_switch_set, reclaimed)
-        ),
+        *((before, action, _ONCE) for before in (in_grace, in_drain) for action in (kill_switch_set, reclaimed)),
+        (in_grace, requested_again, _ONCE),
+        (in_drain, requested_and_unblocked, _TWICE),
+        (without_control_plane, window_closes, _ONCE),
         *((before, requested_again, _TWICE) for before in (terminated, in_reclaim, disabled)),
         (inactive, deleted, (0, 0, 0)),
         *((partly_created, action, (1, 0, 0)) for action in (window_closes, deleted, namespace_deleted)),
@@ -245,7 +259,7 @@ CAPI_SCENARIOS = tuple(
     CapiScenario(action, before, variant="workload", virtual_only=True)
     for before, action in (
         (new, window_opens),
-        (in_drain, requested_again),
+        (in_grace, requested_again),
         *(
             (running, action)
             for action in (window_closes, window_closes_in_outage, kill_switch_set, reclaimed, deleted)

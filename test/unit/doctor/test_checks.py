@@ -142,6 +142,7 @@ def test_healthy_cluster_passes_every_check(healthy):
     assert {entry.check for entry in results} == set(DoctorCheck) - {
         DoctorCheck.MAC_ADDRESSES,
         DoctorCheck.MIGRATION,
+        DoctorCheck.SCHEDULES,
         DoctorCheck.WORKLOAD_CLUSTERS,
         DoctorCheck.POWER_METERS,
         DoctorCheck.SCHEDULE_PROVIDERS,

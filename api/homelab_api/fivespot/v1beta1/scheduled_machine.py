@@ -180,8 +180,8 @@ class EmbeddedObject(KubeModel):
     """Kind of the object."""
     metadata: EmbeddedMetadata | None = None
     """Labels and annotations for the object."""
-    spec: Annotated[JsonObject, AnyObject()]
-    """Spec of the object, passed on unchanged."""
+    spec: Annotated[JsonObject | None, AnyObject()] = None
+    """Spec of the object, passed on unchanged. An empty spec is left out, unless the kind requires one."""
 
 
 class KataConfig(KubeModel):

@@ -7048,13 +7048,12 @@ spec:
                           type: string
                       type: object
                     spec:
-                      description: 'Spec of the object, passed on unchanged.'
+                      description: 'Spec of the object, passed on unchanged. An empty spec is left out, unless the kind requires one.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   required:
                     - apiVersion
                     - kind
-                    - spec
                   type: object
                 clusterName:
                   description: 'The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.'
@@ -7111,13 +7110,12 @@ spec:
                           type: string
                       type: object
                     spec:
-                      description: 'Spec of the object, passed on unchanged.'
+                      description: 'Spec of the object, passed on unchanged. An empty spec is left out, unless the kind requires one.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   required:
                     - apiVersion
                     - kind
-                    - spec
                   type: object
                 kata:
                   description: 'Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a condition.'
@@ -7857,13 +7855,12 @@ spec:
                           type: string
                       type: object
                     spec:
-                      description: 'Spec of the object, passed on unchanged.'
+                      description: 'Spec of the object, passed on unchanged. An empty spec is left out, unless the kind requires one.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   required:
                     - apiVersion
                     - kind
-                    - spec
                   type: object
                 clusterName:
                   description: 'The Cluster API cluster that the machine joins. Requires `bootstrapSpec` and `infrastructureSpec`.'
@@ -7920,13 +7917,12 @@ spec:
                           type: string
                       type: object
                     spec:
-                      description: 'Spec of the object, passed on unchanged.'
+                      description: 'Spec of the object, passed on unchanged. An empty spec is left out, unless the kind requires one.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   required:
                     - apiVersion
                     - kind
-                    - spec
                   type: object
                 kata:
                   description: 'Has no effect. Accepted for compatibility with 5-Spot manifests, and reported in a condition.'

@@ -17,7 +17,9 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.fivespot.v1beta1 import ANNOTATION_RETURN_NOW
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1beta1 import ANNOTATION_RETURN_NOW, MachineCondition, MachineReason
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch
 from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
@@ -30,12 +32,24 @@ from homelab_autoscaler.reclaim.auto_return import (
     with_return_counted,
 )
 from homelab_autoscaler.runtime import ApiError
-from homelab_autoscaler.schedule.backend.base import BackendResult, ObservedMachine, stored_refs
+from homelab_autoscaler.schedule.backend.base import (
+    BackendResult,
+    ObservedMachine,
+    RemovalCause,
+    RemovalRequest,
+    stored_refs,
+)
 from homelab_autoscaler.schedule.backend.capi.create import CreationBackoff, MachineCreator
 from homelab_autoscaler.schedule.backend.capi.delete import MachineDeleter, abandon_hint, is_abandoned
 from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery
 from homelab_autoscaler.schedule.backend.capi.locate import NodeLocator
-from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, CapiObjectFinder, CapiObjects, adopt_objects
+from homelab_autoscaler.schedule.backend.capi.lookup import (
+    POLL_INTERVAL,
+    CapiObjectFinder,
+    CapiObjects,
+    adopt_objects,
+    describe_pause,
+)
 from homelab_autoscaler.schedule.backend.capi.node import (
     NodeSyncer,
     applied_taints,
@@ -43,17 +57,16 @@ from homelab_autoscaler.schedule.backend.capi.node import (
     with_uid_annotation,
 )
 from homelab_autoscaler.schedule.backend.capi.reclaim import CapiReclaimer
+from homelab_autoscaler.schedule.backend.capi.remediation import RemediationBackoff, needs_remediation
 from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, reachable_conditions, status_refs
 from homelab_autoscaler.schedule.backend.capi.workload.agent import sync_agent
+from homelab_autoscaler.schedule.grace import drain_timeout
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
     from homelab_autoscaler.runtime import Clock
-    from homelab_autoscaler.schedule.backend.base import RemovalRequest
     from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
     from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
 
@@ -76,7 +89,6 @@ class CapiBackend:
     Args:
         management: The cluster in which the operator runs. Its client has `CLUSTER_API_PERMISSIONS`.
         workloads: The workload clusters, or None if they are disabled.
-        drain_timeout: Returns the drain timeout of a ScheduledMachine.
         disabler: Disables a reclaimed machine's schedule, and removes the annotations that record this.
         force_after: How long an ejected pod may remain before it is force-deleted.
     """
@@ -87,7 +99,6 @@ class CapiBackend:
         management: NodeCluster,
         workloads: WorkloadClusters | None,
         clock: Clock,
-        drain_timeout: Callable[[ScheduledMachine], timedelta],
         disabler: ScheduleDisabler,
         force_after: timedelta,
     ) -> None:
@@ -96,8 +107,9 @@ class CapiBackend:
         self.discovery = KindDiscovery(client, clock)
         self._backoff = CreationBackoff()
         self._finder = CapiObjectFinder(self.discovery, NodeLocator(management, workloads))
-        self._creator = MachineCreator(client, self.discovery, self._backoff, drain_timeout, clock)
-        self._deleter = MachineDeleter(client)
+        self._creator = MachineCreator(client, self.discovery, self._backoff, clock)
+        self._deleter = MachineDeleter(client, force_after)
+        self._remediations = RemediationBackoff()
         self._disabler = disabler
         self._reclaimer = CapiReclaimer(clock, self._deleter, disabler, force_after)
 
@@ -181,13 +193,35 @@ class CapiBackend:
         return None
 
     def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Keep the node up to date. If the Machine is missing, resume the interrupted creation."""
+        """Keep the node up to date, replace an unhealthy Machine, or resume an interrupted creation."""
         objects = _objects_of(observed)
         if objects.machine is None:
             return self.create(scheduled_machine, observed, now)
         adopt_objects(self._management.client, scheduled_machine, objects)
         if objects.location.problem is not None:
             return BackendResult()
+        if not needs_remediation(objects.machine) or describe_pause(objects.cluster, objects.machine):
+            return self._sync_node(scheduled_machine, observed, now)
+        replace_at = self._remediations.replace_at(scheduled_machine.uid, observed.requested_at or now)
+        outlook = f"The operator replaces it after {format_time(replace_at)}"
+        if objects.node is not None and objects.location.cluster.managed_by_slot(objects.node):
+            outlook = "It is not replaced, because a slot manages its node and its owner may be using it"
+            result = self._sync_node(scheduled_machine, observed, now)
+        elif now < replace_at:
+            result = replace(self._sync_node(scheduled_machine, observed, now), requeue_at=now + POLL_INTERVAL)
+        else:
+            removal = RemovalRequest(RemovalCause.WINDOW, now, drain_timeout(scheduled_machine))
+            result = self._deleter.remove(scheduled_machine, objects, removal, now)
+            if result.conditions:  # They explain why the Machine cannot be deleted.
+                return result
+        text = f'Machine "{objects.machine.name}" has failed its MachineHealthCheck. {outlook}'
+        unhealthy = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_UNHEALTHY, text)
+        return replace(result, conditions=(unhealthy, *result.conditions))
+
+    def _sync_node(
+        self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime
+    ) -> BackendResult:
+        objects = _objects_of(observed)
         cluster, leftover_node = objects.location.cluster, objects.location.leftover_node
         if objects.node_name and leftover_node is not None:
             # The machine rejoined under another node name. The status tracks only one node, so clean up the old one.
@@ -241,6 +275,7 @@ class CapiBackend:
 
     def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Remove the ScheduledMachine's cordon, taints and annotations from its nodes."""
+        self._remediations.forget(scheduled_machine.uid)
         self._backoff.forget(scheduled_machine)
         location = _objects_of(observed).location
         if location.is_cleanup_blocked and observed.refs.node is not None:

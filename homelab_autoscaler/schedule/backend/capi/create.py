@@ -22,12 +22,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import MachineCondition, MachineReason, ObjectRef
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
+from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError
-from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.base import BackendResult, stored_refs
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS, server_version
-from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects
+from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects, describe_pause
 from homelab_autoscaler.schedule.backend.capi.objects import (
-    DeletionTimeouts,
     MachinePart,
     is_allowed_group,
     machine_manifest,
@@ -39,8 +39,8 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
 from homelab_autoscaler.schedule.backend.capi.version import machine_version
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from datetime import datetime, timedelta
+    from collections.abc import Mapping
+    from datetime import datetime
 
     from homelab_api.fivespot.v1beta1 import EmbeddedObject, ScheduledMachine
     from homelab_api.meta import JsonObject
@@ -246,24 +246,12 @@ class CreationBackoff:
 
 
 class MachineCreator:
-    """Creates the missing parts of a machine.
+    """Creates the missing parts of a machine."""
 
-    Args:
-        drain_timeout: Returns the drain timeout of a ScheduledMachine.
-    """
-
-    def __init__(
-        self,
-        client: Client,
-        discovery: KindDiscovery,
-        backoff: CreationBackoff,
-        drain_timeout: Callable[[ScheduledMachine], timedelta],
-        clock: Clock,
-    ) -> None:
+    def __init__(self, client: Client, discovery: KindDiscovery, backoff: CreationBackoff, clock: Clock) -> None:
         self._client = client
         self._discovery = discovery
         self._backoff = backoff
-        self._drain_timeout = drain_timeout
         self._clock = clock
 
     def create(
@@ -284,11 +272,15 @@ class MachineCreator:
         """
         failure = self._backoff.pending_failure(scheduled_machine, now)
         if failure is not None:
-            return _failure_result(failure)
+            # Keep the plan in the status. Storing it again for each retry would change the phase twice.
+            return replace(_failure_result(failure), refs=stored_refs(scheduled_machine))
         try:
             plan = plan_creation(self._discovery, scheduled_machine, objects)
         except CreationBlockedError as error:
             return _failure_result(self._backoff.record_failure(scheduled_machine, error.reason, error.text, now))
+        if pause := describe_pause(plan.cluster):
+            paused = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.CLUSTER_PAUSED, pause)
+            return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, conditions=(paused,))
         conflicting = _find_conflict(objects, plan)
         if conflicting is not None:
             return self._name_conflict(scheduled_machine, conflicting, now)
@@ -306,28 +298,39 @@ class MachineCreator:
         now: datetime,
     ) -> BackendResult:
         updated_plan = plan
-        for part in MachinePart:
-            if objects.part(part) is not None:
-                continue
-            kind, manifest = plan.kinds[part], self._manifest(scheduled_machine, objects, part, plan)
-            try:
-                created = self._client.create_json(kind, manifest, scheduled_machine.namespace)
-            except AlreadyExistsError:
-                # Either another client or an earlier attempt created it. The next reconcile checks who owns it.
-                return BackendResult(done=False, refs=updated_plan.apply_to(refs))
-            except ApiError as error:
-                if not error.refused:
-                    raise
-                text = f"the API server denied the creation of the {kind.resource.kind}: {error.message}"
-                failure = self._backoff.record_failure(
-                    scheduled_machine, MachineReason.MACHINE_CREATION_FAILED, text, now
-                )
-                if updated_plan is plan:  # No part was created, so the references are unchanged.
-                    return _failure_result(failure)
-                return replace(_failure_result(failure), refs=updated_plan.apply_to(refs))
-            updated_plan = updated_plan.with_created(part, created)
+        missing = [part for part in MachinePart if objects.part(part) is None]
+        manifests: dict[MachinePart, JsonObject] = {}
+        part = MachinePart.MACHINE
+        try:
+            # Check all parts first. Some providers never finish deleting an object that has not had a Machine.
+            for part in missing:
+                manifest = self._manifest(scheduled_machine, objects, part, plan)
+                manifests[part] = self._dry_run(plan.kinds[part], manifest, scheduled_machine.namespace)
+            for part, manifest in manifests.items():
+                created = self._client.create_json(plan.kinds[part], manifest, scheduled_machine.namespace, strict=True)
+                updated_plan = updated_plan.with_created(part, created)
+        except AlreadyExistsError:
+            # Either another client or an earlier attempt created it. The next reconcile checks who owns it.
+            return BackendResult(done=False, refs=updated_plan.apply_to(refs))
+        except ApiError as error:
+            if not is_persistent_error(error):
+                raise
+            text = f"the API server denied the creation of the {plan.kinds[part].resource.kind}: {error.message}"
+            failure = self._backoff.record_failure(scheduled_machine, MachineReason.MACHINE_CREATION_FAILED, text, now)
+            return replace(_failure_result(failure), refs=updated_plan.apply_to(refs))
         self._backoff.forget(scheduled_machine)
         return BackendResult(refs=updated_plan.apply_to(refs))
+
+    def _dry_run(self, kind: type[Unstructured], manifest: JsonObject, namespace: str) -> JsonObject:
+        """Check a manifest and return it, with an empty spec added if its kind requires one."""
+        try:
+            self._client.create_json(kind, manifest, namespace, dry_run=True, strict=True)
+        except ApiError as error:
+            if "spec" not in manifest and any(cause.field == "spec" for cause in error.causes()):
+                return self._dry_run(kind, {**manifest, "spec": {}}, namespace)
+            if not error.dry_run_unsupported:
+                raise
+        return manifest
 
     def _manifest(
         self, scheduled_machine: ScheduledMachine, objects: CapiObjects, part: MachinePart, plan: CreationPlan
@@ -341,7 +344,6 @@ class MachineCreator:
             plan.refs[MachinePart.BOOTSTRAP],
             plan.refs[MachinePart.INFRASTRUCTURE],
             scheduled_machine.namespace,
-            DeletionTimeouts(self._drain_timeout(scheduled_machine)),
         )
         reported_version = partial(server_version, objects.location.cluster.client, self._clock)
         if version := machine_version(self._discovery, scheduled_machine, plan.cluster, reported_version):

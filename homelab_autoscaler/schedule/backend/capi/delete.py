@@ -1,45 +1,58 @@
-"""Removes a Cluster API machine: drains the node, deletes the Machine, and then deletes the other parts.
+"""Removes a Cluster API machine: cordons the node, deletes the Machine, and then deletes the other parts.
 
 The parts are the Machine and its bootstrap and infrastructure objects.
+
+Cluster API drains the node, so its hooks and rules apply. It skips the drain in some Clusters, so `DRAIN_HOOK` keeps
+the infrastructure until either Cluster API has started its drain, or `drain.py` has finished its own.
 
 The order is strict, because deleting the infrastructure object first would remove the machine during its drain. Objects
 with another ScheduledMachine's UID are never deleted. Removal can resume after a crash at any point:
 
 - After a part that finos/5-spot created was annotated with the ScheduledMachine's UID, it is found by that annotation.
-- After the cordon, the drain continues with the same start time.
-- After the Machine's timeouts and annotations were patched, the Machine is deleted.
+- After the cordon, or after the Machine's timeouts and annotations were patched, the Machine is deleted.
+- After the hook was removed, it is not added again, because the Machine is already being deleted.
 - After the Machine's deletion started, the other parts wait until it is gone.
 - After a part's deletion started, the removal waits until it is gone.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from contextlib import contextmanager
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 import structlog
 
+from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
-from homelab_api.meta import format_time, join_first
+from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
-from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause
-from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, adopt_objects
+from homelab_autoscaler.schedule.backend.capi.drain import advance_drain
+from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, adopt_objects, describe_pause
 from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
-from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, DeletionTimeouts
+from homelab_autoscaler.schedule.backend.capi.objects import (
+    DRAIN_HOOK,
+    SKIP_DETACH,
+    SKIP_DRAIN,
+    MachinePart,
+    has_started_drain,
+    is_at_pre_terminate_hook,
+    no_timeouts_patch,
+    pre_drain_hooks,
+    status_summary,
+)
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from datetime import datetime
 
-    from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_api.meta import JsonObject
+    from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.base import RemovalRequest
-    from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 
@@ -48,72 +61,38 @@ log = structlog.get_logger(__name__)
 STUCK_AFTER: Final = timedelta(minutes=10)
 """A deletion that takes longer than this is reported as stuck."""
 _DENIED_RETRY_DELAY: Final = timedelta(minutes=1)
-_DRAIN_POLL_INTERVAL: Final = timedelta(seconds=1)
-_BLOCKED_RETRY_DELAY: Final = timedelta(seconds=15)
-_MAX_LISTED_PODS: Final = 3
+_SKIP_WAITS: Final = dict.fromkeys((SKIP_DRAIN, SKIP_DETACH), names.FIELD_MANAGER)
 
 
-@dataclass(frozen=True, slots=True)
-class PendingDrain:
-    """An unfinished drain: when to continue, and the reason and message for the status."""
-
-    requeue_at: datetime
-    reason: MachineReason
-    message: str
-
-
-def _drain(
-    cluster: NodeCluster, scheduled_machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
-) -> PendingDrain | None:
-    """Cordon the node and advance its drain by one step. Return None when it has finished.
-
-    The operator does this itself, so that it can report what blocks the drain. The kill switch only cordons the node.
-
-    Raises:
-        ConflictError: The node has changed since it was read.
-        ApiError: The API server denies the list of pods, or the list is incomplete.
-    """
-    start = removal.drain_start
-    # Cordon even for the kill switch, because the node may outlive its Machine and would accept pods.
-    denial, is_forced = None, _is_forced(scheduled_machine, removal)
-    if not is_forced or not is_unschedulable(node):  # Keep a reclaim's taint.
-        patch = with_uid_annotation(node, scheduled_machine, drain_patch(node, start))
-        node, denial = cluster.node_writer.try_apply(node, patch)
-    if is_forced:
-        return None
-    timed_out = now >= start + removal.drain_timeout
+@contextmanager
+def _best_effort(failure: str) -> Iterator[None]:
+    """Log an API error instead of raising it. The next reconcile repeats the step."""
     try:
-        remaining, incomplete = cluster.evictor.remaining_pods(node.name, resume=True)
+        yield
+    except NotFoundError:
+        return
     except ApiError as error:
-        if error.refused:
-            raise
-        return _pending_drain(node, f"cannot list its pods: {error.message}", removal, now, is_lasting=timed_out)
-    pods = [pod for pod in remaining if not (timed_out and is_overdue(pod, now))]
-    if not pods and incomplete is not None:
-        raise incomplete
-    if not pods and (timed_out or is_unschedulable(node)):
-        return None
+        log.warning(failure, error=error.message)
+
+
+def _cordon(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> str:
+    """Cordon the node, if it is accessible. Return why it still accepts pods, or ""."""
+    if objects.node is None:
+        return ""
+    patch = with_uid_annotation(objects.node, scheduled_machine, drain_patch(objects.node, now))
+    node, denial = objects.location.cluster.node_writer.try_apply(objects.node, patch)
     if is_unschedulable(node):
-        progress = cluster.evictor.step(node.name, pods, start)
-        detail = join_first(progress.blocking_pods, _MAX_LISTED_PODS, "; ") or "waiting for pods to terminate"
-        is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
-    else:  # Do not evict pods yet, because they could be rescheduled to the same node.
-        detail = f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"
-        is_lasting = True
-    return _pending_drain(node, detail, removal, now, is_lasting=is_lasting)
+        return ""
+    return f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"
 
 
-def _pending_drain(
-    node: CoreNode, detail: str, removal: RemovalRequest, now: datetime, *, is_lasting: bool
-) -> PendingDrain:
-    deadline = removal.drain_start + removal.drain_timeout
-    requeue_at = now + (_BLOCKED_RETRY_DELAY if is_lasting else _DRAIN_POLL_INTERVAL)
-    message = f"draining node {node.name}: {detail}"
+def _drain_condition(node_name: str, detail: str, deadline: datetime, now: datetime) -> Condition:
+    reason, outlook = MachineReason.MACHINE_NOT_READY, f"The drain times out at {format_time(deadline)}"
     if now >= deadline:
-        message += ". The machine stays until the node is drained. To remove it anyway, set spec.killSwitch to true"
-        return PendingDrain(requeue_at, MachineReason.DRAIN_TIMED_OUT, message)
-    message += f". The drain times out at {format_time(deadline)}"
-    return PendingDrain(min(deadline, requeue_at), MachineReason.MACHINE_NOT_READY, message)
+        reason = MachineReason.DRAIN_TIMED_OUT
+        outlook = "The machine stays until the node is drained. To remove it anyway, set spec.killSwitch to true"
+    text = f"draining node {node_name}: {detail}. {outlook}"
+    return new_condition(MachineCondition.MACHINE_READY, False, reason, text)
 
 
 def _is_forced(scheduled_machine: ScheduledMachine, removal: RemovalRequest) -> bool:
@@ -121,11 +100,16 @@ def _is_forced(scheduled_machine: ScheduledMachine, removal: RemovalRequest) -> 
     return removal.cause is RemovalCause.KILL_SWITCH or scheduled_machine.spec.kill_switch
 
 
+def _deleting_parts(objects: CapiObjects) -> list[Unstructured]:
+    return [obj for _, obj in objects.owned if obj.deleting and obj is not objects.machine]
+
+
 def stuck_objects(objects: CapiObjects, now: datetime) -> tuple[Unstructured, ...]:
     """Return the owned objects that have been terminating for at least `STUCK_AFTER`."""
+    # The Machine's deletion includes the drain. Once it waits for another part, only that part's time counts.
     return tuple(
         obj
-        for _, obj in objects.owned
+        for obj in _deleting_parts(objects) or [obj for _, obj in objects.owned]
         if obj.metadata.deletion_timestamp is not None and now >= obj.metadata.deletion_timestamp + STUCK_AFTER
     )
 
@@ -151,7 +135,8 @@ def abandon_hint(scheduled_machine: ScheduledMachine) -> str:
 class MachineDeleter:
     """Deletes the Cluster API objects that belong to a ScheduledMachine."""
 
-    def __init__(self, client: Client) -> None:
+    def __init__(self, client: Client, force_after: timedelta) -> None:
+        self._force_after = force_after
         self._client = client
 
     def remove(
@@ -191,52 +176,76 @@ class MachineDeleter:
             return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
         if now < removal.drain_start and not capi_machine.deleting:
             return BackendResult(done=False, requeue_at=removal.drain_start)
-        is_urgent = _is_forced(scheduled_machine, removal)
-        if (problem := objects.location.problem) is not None and not is_urgent:
+        if _is_forced(scheduled_machine, removal):
+            self._force(scheduled_machine, objects, capi_machine, now)
+            return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
+        if capi_machine.deleting:
+            # The deletion of a Cluster drains no node.
+            is_released = has_started_drain(capi_machine) or (objects.cluster is not None and objects.cluster.deleting)
+            capi_machine = self._patch(capi_machine, {DRAIN_HOOK: None} if is_released else {})
+        if (problem := objects.location.problem) is not None:
             # The node may run pods, even if the Machine has no node name yet. Cluster API may be cut off as well.
             hint = ". The machine stays until its node can be drained. To remove it anyway, set spec.killSwitch to true"
             suffix = ("" if capi_machine.deleting else hint) + abandon_hint(scheduled_machine)
             return BackendResult(done=False, conditions=(problem.to_condition(MachineCondition.MACHINE_READY, suffix),))
-        if objects.node is not None:
-            pending_drain = _drain(objects.location.cluster, scheduled_machine, objects.node, removal, now)
-            if pending_drain is not None:
-                reason, text = pending_drain.reason, pending_drain.message
-                not_ready = new_condition(MachineCondition.MACHINE_READY, False, reason, text)
-                return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
-        # Cluster API drains a node that the operator cannot find, for as long as that takes.
-        capi_should_drain = objects.is_node_missing and not is_urgent
-        timeouts = DeletionTimeouts(None if capi_should_drain else removal.drain_timeout)
-        self._prepare_for_deletion(capi_machine, timeouts, skip_drain=not capi_should_drain, is_urgent=is_urgent)
-        self._delete(capi_machine)
-        return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
+        pending = self._remove_gracefully(scheduled_machine, objects, capi_machine, now)
+        conditions: tuple[Condition, ...] = ()
+        if pending and (deleted_at := capi_machine.metadata.deletion_timestamp):
+            conditions = (_drain_condition(objects.node_name, pending, deleted_at + removal.drain_timeout, now),)
+        return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, conditions=conditions)
 
-    def _prepare_for_deletion(
-        self, capi_machine: Unstructured, timeouts: DeletionTimeouts, *, skip_drain: bool, is_urgent: bool
+    def _remove_gracefully(
+        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, capi_machine: Unstructured, now: datetime
+    ) -> str:
+        """Delete the Machine and follow its drain. Return what the drain waits for, or "" if none is running."""
+        cordon_error = _cordon(scheduled_machine, objects, now)
+        if describe_pause(objects.cluster, capi_machine):
+            return ""
+        if not capi_machine.deleting:
+            # Undo a forced removal that was canceled before the deletion. A user's annotations have other values.
+            current = capi_machine.metadata.annotations
+            stale = {key: None for key, text in _SKIP_WAITS.items() if current.get(key) == text}
+            self._patch(capi_machine, {**stale, DRAIN_HOOK: names.FIELD_MANAGER if objects.node is not None else None})
+            self._delete(capi_machine)
+            return ""
+        if not is_at_pre_terminate_hook(capi_machine):
+            infrastructure = objects.part(MachinePart.INFRASTRUCTURE)
+            is_draining = objects.node_name and infrastructure is not None and not infrastructure.deleting
+            return status_summary(capi_machine) if is_draining else ""
+        pending = ""
+        if objects.node is not None and DRAIN_HOOK in capi_machine.metadata.annotations:
+            # Without a cordon, evicted pods could be rescheduled to the same node.
+            pending = cordon_error or advance_drain(objects.location.cluster, capi_machine, objects.node, now)
+        if not pending:
+            self._patch(capi_machine, {DRAIN_HOOK: None})
+        return pending
+
+    def _force(
+        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, capi_machine: Unstructured, now: datetime
     ) -> None:
-        """Set the Machine's timeouts and optionally skip Cluster API's drain, even if its deletion has started."""
-        patch: JsonObject = {}
-        annotations = {SKIP_DRAIN: "true", SKIP_DETACH: "true"} if skip_drain else {}
-        missing = {key: text for key, text in annotations.items() if key not in capi_machine.metadata.annotations}
-        if missing:
-            patch["metadata"] = {"annotations": missing}
-        timeout_patch = timeouts.spec_patch(capi_machine)
-        if timeout_patch:
-            patch["spec"] = timeout_patch
-        if not patch:
-            return
-        # The UID makes the patch fail if the Machine has been replaced by one with the same name.
-        patch["metadata"] = {**patch.get("metadata", {}), "uid": capi_machine.uid}
+        """Delete the Machine without a drain. Also delete the pods, because Cluster API may be paused or down."""
+        if objects.node is not None and not is_unschedulable(objects.node):  # Keep a reclaim's taint.
+            _cordon(scheduled_machine, objects, now)
+        hooks = dict.fromkeys((DRAIN_HOOK, *pre_drain_hooks(capi_machine))) if capi_machine.deleting else {}
+        with _best_effort("cannot patch the Machine, its deletion may be delayed"):
+            self._patch(capi_machine, {**_SKIP_WAITS, **hooks})
         try:
-            self._client.patch(type(capi_machine), capi_machine.name, capi_machine.namespace, MergePatch(patch))
-        except ApiError as error:
-            if not error.refused and not is_urgent:
-                raise
-            # A Machine that cannot be patched can still be deleted. The patch is repeated during the deletion.
-            log.warning(
-                "cannot patch the Machine, its deletion may be delayed",
-                machine=capi_machine.name,
-                error=error.message,
-            )
+            self._delete(capi_machine)
+        finally:
+            if objects.node is not None:
+                cluster = objects.location.cluster
+                with _best_effort("cannot delete the pods of the machine"):
+                    cluster.evictor.eject(objects.node, cluster.protection.is_own_pod, self._force_after)
+
+    def _patch(self, capi_machine: Unstructured, changes: JsonObject) -> Unstructured:
+        """Apply these changes to the Machine's annotations, remove its timeouts, and return it."""
+        changes = {key: text for key, text in changes.items() if capi_machine.metadata.annotations.get(key) != text}
+        spec = no_timeouts_patch(capi_machine)
+        if not changes and not spec:
+            return capi_machine
+        # The UID makes the patch fail if the Machine has been replaced by one with the same name.
+        patch = {"metadata": {"uid": capi_machine.uid, "annotations": changes}, "spec": spec}
+        return self._client.patch(type(capi_machine), capi_machine.name, capi_machine.namespace, MergePatch(patch))
 
     def _delete(self, obj: Unstructured) -> None:
         if obj.deleting:

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
     from homelab_autoscaler.schedule.backend.capi.workload.clusters import WorkloadClusters
 
-ENABLE_HINT: Final = (
+_ENABLE_HINT: Final = (
     "Set the Helm value clusterAPI.workloadClusters.enabled=true, or add the Kustomize component "
     "config/components/workload-clusters"
 )
@@ -53,6 +53,7 @@ class NodeLocation:
             API does not delete the nodes of a Cluster whose control plane it does not know, and the kubelet may still
             be running.
         protection_reason: Why the Machine must not be deleted, or "".
+        kubeconfig_hint: How to give the operator access to a node in another cluster.
     """
 
     usable_cluster: NodeCluster | None = None
@@ -61,6 +62,7 @@ class NodeLocation:
     node: CoreNode | None = None
     leftover_node: CoreNode | None = None
     protection_reason: str = ""
+    kubeconfig_hint: str = _ENABLE_HINT
 
     @property
     def cluster(self) -> NodeCluster:
@@ -127,6 +129,12 @@ class NodeLocator:
         found = None if skips_secret else self._read_workload_nodes(machine, capi_machine, names)
         if found is None or self._has_management_node(found[1].values()):
             location = NodeLocation(usable_cluster=self._management)
+            if self._workloads is not None:
+                hint = (
+                    f'Check that Secret "{kubeconfig_ref(machine).name}" exists, and add it to the Helm value '
+                    "clusterAPI.workloadClusters.secretNames"
+                )
+                location = replace(location, kubeconfig_hint=hint)
             nodes = {name: node for name in names if (node := self._management.get_node(name)) is not None}
         else:
             location, nodes = found
@@ -162,7 +170,7 @@ class NodeLocator:
         if self._workloads is None:
             if not is_required:
                 return None
-            text = f'cannot use the kubeconfig in Secret "{ref.name}": workload clusters are disabled. {ENABLE_HINT}'
+            text = f'cannot use the kubeconfig in Secret "{ref.name}": workload clusters are disabled. {_ENABLE_HINT}'
             raise ClusterUnusableError(MachineReason.WORKLOAD_CLUSTERS_DISABLED, text)
         # Even without a Machine, the recorded workload cluster is required until the spec selects another Secret.
         is_required = is_required or (recorded is not None and recorded.secret_name == ref.name)

@@ -10,6 +10,7 @@ looked up under every kind that the Machine, the ScheduledMachine's status or it
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
@@ -17,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 import structlog
 
 from homelab_autoscaler.runtime import ApiError, MergePatch
+from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP
 from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
 from homelab_autoscaler.schedule.backend.capi.objects import (
     GroupKindVersion,
@@ -47,6 +49,7 @@ ALLOWED_GROUPS: Final = {MachinePart.BOOTSTRAP: BOOTSTRAP_GROUPS, MachinePart.IN
 """The API groups that are allowed for each part."""
 POLL_INTERVAL: Final = timedelta(seconds=5)
 """Poll interval while objects are being created or deleted. Their kinds are dynamic and are not watched."""
+_PAUSED: Final = "cluster.x-k8s.io/paused"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +61,7 @@ class CapiObjects:
         foreign: Objects that have the expected name but do not belong to the ScheduledMachine.
         node_name: The node name in the Machine's status.
         location: The cluster of the machine, and its nodes there.
+        cluster: The Machine's Cluster, if both exist and can be read.
         lookup_error: Why the parts could not be read. Only a reclaim continues without them.
     """
 
@@ -65,6 +69,7 @@ class CapiObjects:
     foreign: tuple[Unstructured, ...] = ()
     node_name: str = ""
     location: NodeLocation = field(default_factory=NodeLocation)
+    cluster: Unstructured | None = None
     lookup_error: ApiError | None = None
 
     def part(self, part: MachinePart) -> Unstructured | None:
@@ -85,6 +90,16 @@ class CapiObjects:
     def is_node_missing(self) -> bool:
         """Whether the Machine has a node that the operator cannot access, for example in an unknown cluster."""
         return bool(self.node_name) and self.node is None
+
+
+def describe_pause(cluster: Unstructured | None, capi_machine: Unstructured | None = None) -> str:
+    """Return which pause stops Cluster API and how to end it, or "" if there is none."""
+    effect = "so Cluster API cannot add or remove the machine"
+    if cluster is not None and cluster.spec.get("paused"):
+        return f'Cluster "{cluster.name}" is paused, {effect}. Set its spec.paused to false'
+    if capi_machine is not None and _PAUSED in capi_machine.metadata.annotations:
+        return f'Machine "{capi_machine.name}" is paused, {effect}. Remove its annotation {_PAUSED}'
+    return ""
 
 
 class CapiObjectFinder:
@@ -121,7 +136,11 @@ class CapiObjectFinder:
         if capi_machine is None:
             return CapiObjects(tuple(owned), tuple(foreign), location=location)
         owned.append((MachinePart.MACHINE, capi_machine))
-        return CapiObjects(tuple(owned), tuple(foreign), machine_node_name(capi_machine), location)
+        cluster = None
+        with suppress(ApiError):  # A removal must not depend on this read.
+            if cluster_kind := self._discovery.find(CORE_GROUP, "Cluster", capi_machine.resource.version):
+                cluster = self._discovery.get_object(cluster_kind, str(capi_machine.spec.get("clusterName")), namespace)
+        return CapiObjects(tuple(owned), tuple(foreign), machine_node_name(capi_machine), location, cluster)
 
     def find_without_parts(self, scheduled_machine: ScheduledMachine, error: ApiError) -> CapiObjects:
         """Return only the node that the status names, because `find` has failed with `error`."""

@@ -14,14 +14,11 @@ This is also the only module that handles the differences between the Machine ve
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef
-from homelab_api.meta import format_duration, parse_duration
 from homelab_autoscaler.claim.names import label_value
 
 if TYPE_CHECKING:
@@ -47,7 +44,8 @@ class MachinePart(StrEnum):
 
 def part_manifest(scheduled_machine: ScheduledMachine, template: EmbeddedObject) -> JsonObject:
     """Return the manifest of a bootstrap or infrastructure object. Cluster API makes the Machine its owner."""
-    return {"metadata": _metadata(scheduled_machine, template.metadata), "spec": template.spec}
+    spec = {"spec": template.spec} if template.spec else {}  # A v1beta2 KubeadmConfig rejects an empty spec.
+    return {"metadata": _metadata(scheduled_machine, template.metadata), **spec}
 
 
 def machine_manifest(scheduled_machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
@@ -139,45 +137,42 @@ SKIP_DRAIN: Final = "machine.cluster.x-k8s.io/exclude-node-draining"
 """Machine annotation that stops Cluster API from draining the node."""
 SKIP_DETACH: Final = "machine.cluster.x-k8s.io/exclude-wait-for-node-volume-detach"
 """Machine annotation that stops Cluster API from waiting for volumes to detach."""
-_MIN_DRAIN_TIMEOUT: Final = timedelta(seconds=1)
-"""Cluster API treats a timeout of 0 as unlimited."""
+DRAIN_HOOK: Final = "pre-terminate.delete.hook.machine.cluster.x-k8s.io/homelab-autoscaler"
+"""Machine annotation that keeps the infrastructure, in case Cluster API skips its drain."""
 _V1BETA1: Final = "v1beta1"
 
 
-@dataclass(frozen=True, slots=True)
-class DeletionTimeouts:
-    """Cluster API's timeouts for the steps of deleting a Machine. With `drain=None`, its drain has no limit."""
-
-    drain: timedelta | None
-    volume_detach: timedelta = timedelta(minutes=5)
-    node_deletion: timedelta = timedelta(seconds=10)
-
-    def to_spec(self, version: str) -> JsonObject:
-        """Return the timeouts as fields of a Machine spec in the given API version."""
-        durations = {
-            "nodeDrainTimeout": timedelta() if self.drain is None else max(self.drain, _MIN_DRAIN_TIMEOUT),
-            "nodeVolumeDetachTimeout": self.volume_detach,
-            "nodeDeletionTimeout": self.node_deletion,
-        }
-        if version == _V1BETA1:
-            return {name: format_duration(value) for name, value in durations.items()}
-        return {"deletion": {f"{name}Seconds": int(value.total_seconds()) for name, value in durations.items()}}
-
-    def spec_patch(self, capi_machine: Unstructured) -> JsonObject:
-        """Return a merge patch for the Machine's spec that sets these timeouts, or {} if they are already set."""
-        desired = self.to_spec(capi_machine.resource.version)
-        if capi_machine.resource.version == _V1BETA1:
-            return {
-                name: text for name, text in desired.items() if not _is_same_duration(capi_machine.spec.get(name), text)
-            }
-        current = as_dict(capi_machine.spec.get("deletion"))
-        already_set = all(current.get(name) == seconds for name, seconds in desired["deletion"].items())
-        return {} if already_set else desired
+def pre_drain_hooks(capi_machine: Unstructured) -> list[str]:
+    """Return the annotations that must be removed before the Machine's node is drained."""
+    prefix = "pre-drain.delete.hook.machine.cluster.x-k8s.io"
+    return sorted(key for key in capi_machine.metadata.annotations if key.startswith(prefix))
 
 
-def machine_spec(
-    version: str, bootstrap: ObjectRef, infrastructure: ObjectRef, namespace: str, timeouts: DeletionTimeouts
-) -> JsonObject:
+def has_started_drain(capi_machine: Unstructured) -> bool:
+    """Return whether Cluster API has started to drain the Machine's node."""
+    return bool(as_dict(capi_machine.status.get("deletion")).get("nodeDrainStartTime"))
+
+
+def is_at_pre_terminate_hook(capi_machine: Unstructured) -> bool:
+    """Return whether Cluster API has finished or skipped its drain, and waits for a hook."""
+    conditions = conditions_by_type(capi_machine)
+    if capi_machine.resource.version == _V1BETA1:
+        return conditions.get("PreTerminateDeleteHookSucceeded", {}).get("status") == "False"
+    return conditions.get("Deleting", {}).get("reason") == "WaitingForPreTerminateHook"
+
+
+def no_timeouts_patch(capi_machine: Unstructured) -> JsonObject:
+    """Return a spec patch that removes the timeouts after which Cluster API ignores pods and volumes, or {}."""
+    fields = ("nodeDrainTimeout", "nodeVolumeDetachTimeout")
+    if capi_machine.resource.version == _V1BETA1:
+        return {name: None for name in fields if capi_machine.spec.get(name)}
+    current = as_dict(capi_machine.spec.get("deletion"))
+    # Zero means no limit. Removing the fields could leave `deletion` empty, which the CRD rejects.
+    deletion = {f"{name}Seconds": 0 for name in fields if current.get(f"{name}Seconds")}
+    return {"deletion": deletion} if deletion else {}
+
+
+def machine_spec(version: str, bootstrap: ObjectRef, infrastructure: ObjectRef, namespace: str) -> JsonObject:
     """Return the spec of a new Machine, except for `clusterName` and `version`."""
 
     def spec_reference(reference: ObjectRef) -> JsonObject:
@@ -190,7 +185,6 @@ def machine_spec(
     return {
         "bootstrap": {"configRef": spec_reference(bootstrap)},
         "infrastructureRef": spec_reference(infrastructure),
-        **timeouts.to_spec(version),
     }
 
 
@@ -237,12 +231,18 @@ def is_node_of_machine(capi_machine: Unstructured, node: CoreNode) -> bool:
     return bool(provider_id) and provider_id == node.spec.provider_id
 
 
+def conditions_by_type(obj: Unstructured) -> dict[str, JsonObject]:
+    """Return the conditions of a Cluster API object, including the newer ones that v1beta1 has in `status.v1beta2`."""
+    entries = [*(as_dict(obj.status.get("v1beta2")).get("conditions") or []), *(obj.status.get("conditions") or [])]
+    return {str(entry.get("type")): entry for entry in entries if isinstance(entry, dict)}
+
+
 def status_summary(obj: Unstructured) -> str:
     """Return the phase and the most relevant status message of a Cluster API object, or "" if it has neither."""
     status = obj.status
     # v1beta2 moved `failureMessage` to `status.deprecated.v1beta1`.
     deprecated = as_dict(as_dict(status.get("deprecated")).get(_V1BETA1))
-    conditions = {str(entry.get("type")): entry for entry in status.get("conditions") or [] if isinstance(entry, dict)}
+    conditions = conditions_by_type(obj)
     texts = [
         status.get("failureMessage") or deprecated.get("failureMessage"),
         conditions.get("Deleting", {}).get("message") if obj.deleting else None,
@@ -256,13 +256,6 @@ def status_summary(obj: Unstructured) -> str:
 def _one_line(text: str) -> str:
     """Join the bullet list that newer Cluster API versions use in messages into one line."""
     return "; ".join(filter(None, (line.strip().removeprefix("* ") for line in text.splitlines())))
-
-
-def _is_same_duration(current: object, desired: str) -> bool:
-    try:
-        return isinstance(current, str) and parse_duration(current) == parse_duration(desired)
-    except ValueError:
-        return False
 
 
 def as_dict(value: Any) -> JsonObject:

@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.schedule.backend.base import MachineRefs
 from homelab_autoscaler.schedule.backend.capi.delete import abandon_hint, stuck_objects
-from homelab_autoscaler.schedule.backend.capi.locate import ENABLE_HINT
+from homelab_autoscaler.schedule.backend.capi.lookup import describe_pause
 from homelab_autoscaler.schedule.backend.capi.node import applied_taints
 from homelab_autoscaler.schedule.backend.capi.objects import (
     MachinePart,
@@ -71,6 +71,13 @@ def reachable_conditions(objects: CapiObjects) -> tuple[Condition, ...]:
 
 def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
     """Return the MachineReady condition."""
+    condition = _readiness(scheduled_machine, objects, now)
+    if pause := describe_pause(objects.cluster, objects.machine):
+        return condition.model_copy(update={"reason": MachineReason.CLUSTER_PAUSED, "message": pause})
+    return condition
+
+
+def _readiness(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
     stuck = stuck_objects(objects, now)
     if stuck:
         return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(scheduled_machine, stuck[0]))
@@ -79,14 +86,16 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
         return location.problem.to_condition(MachineCondition.MACHINE_READY)
     if capi_machine is None:
         leftover_note = f", but its node {location.leftover_node.name} still exists" if location.leftover_node else ""
-        return _condition(False, MachineReason.NO_MACHINE, f"the Machine does not exist{leftover_note}")
+        blocking = "; ".join(
+            f'{obj.resource.kind} "{obj.name}" is being deleted{_describe_finalizers(obj)}'
+            for _, obj in objects.owned
+            if obj.deleting
+        )
+        return _condition(False, MachineReason.NO_MACHINE, blocking or f"the Machine does not exist{leftover_note}")
     if capi_machine.deleting or not objects.node_name:
         state = "is being deleted" if capi_machine.deleting else "has no node yet"
         cluster = capi_machine.spec.get("clusterName")
-        no_status_hint = (
-            f'Cluster API has not reconciled it. Check that Cluster "{cluster}" exists in this namespace and is not '
-            "paused"
-        )
+        no_status_hint = f'Cluster API has not reconciled it. Check that Cluster "{cluster}" exists in this namespace'
         return _condition(
             False,
             MachineReason.MACHINE_NOT_READY,
@@ -96,7 +105,7 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
         fix = (
             "Check that the kubeconfig Secret is for the cluster that the machine joined"
             if location.workload is not None or scheduled_machine.spec.kubeconfig_secret_ref is not None
-            else f"A node in another cluster needs a kubeconfig Secret that the operator may read. {ENABLE_HINT}"
+            else f"A node in another cluster needs a kubeconfig Secret. {location.kubeconfig_hint}"
         )
         text = (
             f'cannot find node {objects.node_name} of Machine "{capi_machine.name}". The schedule still applies, and '
@@ -108,10 +117,14 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
     return _condition(is_ready, reason, f"node {objects.node.name} is {'ready' if is_ready else 'not ready'}")
 
 
+def _describe_finalizers(obj: Unstructured) -> str:
+    return f", waiting for finalizers {', '.join(obj.metadata.finalizers)}" if obj.metadata.finalizers else ""
+
+
 def _stuck_message(scheduled_machine: ScheduledMachine, obj: Unstructured) -> str:
     deleted_at = obj.metadata.deletion_timestamp
     since = f" since {format_time(deleted_at)}" if deleted_at else ""
-    finalizers = f", waiting for finalizers {', '.join(obj.metadata.finalizers)}" if obj.metadata.finalizers else ""
+    finalizers = _describe_finalizers(obj)
     summary = status_summary(obj)
     details = f" ({summary})" if summary else ""
     return (

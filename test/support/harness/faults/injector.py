@@ -111,6 +111,8 @@ class NameNormalizer:
         target = self.normalize(path.partition("?")[0])
         group_prefix = "core/" if target.startswith("/api/") else ""
         target = group_prefix + _API_PREFIX.sub("", target)
+        if "cluster.x-k8s.io/" in path and "dryRun" in path:
+            target += "?dryRun"  # Otherwise the real create would count as a repeat and get no fault.
         content = orjson.loads(body) if body and method == "PATCH" else {}
         if isinstance(content, list):
             fields = sorted({_abbreviate(f"{step['op']} {step['path']}") for step in content if step["op"] != "test"})

@@ -1,7 +1,5 @@
 """Tests for Cluster API objects: ownership, the Machine spec in each API version, and status."""
 
-from datetime import timedelta
-
 import pytest
 
 from homelab_api.core import CoreNode
@@ -11,7 +9,6 @@ from homelab_autoscaler.schedule.backend.capi.discovery import model_for
 from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
 from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 from homelab_autoscaler.schedule.backend.capi.objects import (
-    DeletionTimeouts,
     MachinePart,
     belongs_to,
     is_node_of_machine,
@@ -80,10 +77,10 @@ def test_long_name_is_truncated_only_in_label():
     assert len(metadata["labels"][LABEL_SCHEDULED_MACHINE]) == 63
 
 
-def spec_for_version(version, drain=timedelta(minutes=2)):
+def spec_for_version(version):
     bootstrap = ObjectRef(api_version="bootstrap.cluster.x-k8s.io/v1beta1", kind="KubeadmConfig", name="web")
     chassis = ObjectRef(api_version="infrastructure.cluster.x-k8s.io/v1beta1", kind="Metal3Machine", name="web")
-    return machine_spec(version, bootstrap, chassis, "lab", DeletionTimeouts(drain))
+    return machine_spec(version, bootstrap, chassis, "lab")
 
 
 @pytest.mark.requirement("SCHEDULE-56")
@@ -103,9 +100,6 @@ def test_machine_spec_for_v1beta1():
             "kind": "Metal3Machine",
             "name": "web",
         },
-        "nodeDrainTimeout": "2m0s",
-        "nodeVolumeDetachTimeout": "5m0s",
-        "nodeDeletionTimeout": "10s",
     }
 
 
@@ -117,11 +111,6 @@ def test_machine_spec_for_v1beta2():
             "apiGroup": "infrastructure.cluster.x-k8s.io",
             "kind": "Metal3Machine",
             "name": "web",
-        },
-        "deletion": {
-            "nodeDrainTimeoutSeconds": 120,
-            "nodeVolumeDetachTimeoutSeconds": 300,
-            "nodeDeletionTimeoutSeconds": 10,
         },
     }
 
@@ -137,26 +126,6 @@ def test_bootstrap_and_infrastructure_kinds_are_read_from_machine(version):
         ("", "", ""),
         ("", "", ""),
     )
-
-
-@pytest.mark.parametrize("version", VERSIONS)
-def test_timeouts_are_never_zero_and_are_patched_only_when_different(version):
-    """Cluster API treats a timeout of 0 as unlimited."""
-    shortest = DeletionTimeouts(timedelta()).to_spec(version)
-    assert {"1s", 1} & {shortest.get("nodeDrainTimeout"), shortest.get("deletion", {}).get("nodeDrainTimeoutSeconds")}
-    same = machine(version, spec_for_version(version))
-    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(same) == {}
-    assert DeletionTimeouts(timedelta(minutes=3)).spec_patch(same)
-    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(machine(version)) == DeletionTimeouts(
-        timedelta(minutes=2)
-    ).to_spec(version)
-
-
-def test_timeouts_are_compared_as_durations():
-    with_other_format = machine(
-        "v1beta1", {**spec_for_version("v1beta1"), "nodeDrainTimeout": "120s", "nodeDeletionTimeout": "soon"}
-    )
-    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(with_other_format) == {"nodeDeletionTimeout": "10s"}
 
 
 @pytest.mark.parametrize(
@@ -204,11 +173,6 @@ def test_node_with_the_same_provider_id_on_other_hardware_does_not_match(system_
 )
 def test_machine_phase_and_message_are_summarized(status, expected):
     assert status_summary(machine("v1beta2", status=status)) == expected
-
-
-def test_timeouts_are_not_patched_when_the_machine_has_additional_ones():
-    deletion = {**spec_for_version("v1beta2")["deletion"], "otherSeconds": 1}
-    assert DeletionTimeouts(timedelta(minutes=2)).spec_patch(machine("v1beta2", {"deletion": deletion})) == {}
 
 
 def test_only_the_owner_reference_to_the_scheduled_machine_is_removed():

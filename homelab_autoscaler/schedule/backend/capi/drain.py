@@ -1,0 +1,61 @@
+"""Drains a node whose drain Cluster API has skipped.
+
+Cluster API skips its pre-drain hooks, its drain and its wait for volumes unless the Cluster has control plane Machines
+or an externally managed control plane. See https://cluster-api.sigs.k8s.io/tasks/automated-machine-management/machine_deletions
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.core import VolumeAttachment
+from homelab_api.meta import join_first
+from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
+from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, pre_drain_hooks
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode, Pod
+    from homelab_autoscaler.schedule.backend.capi.cluster import NodeCluster
+    from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
+
+_MAX_LISTED: Final = 3
+
+
+def advance_drain(cluster: NodeCluster, machine: Unstructured, node: CoreNode, now: datetime) -> str:
+    """Take one step in the drain of a cordoned node. Return what the drain waits for, or "" when it has finished."""
+    if hooks := pre_drain_hooks(machine):
+        return f"waiting for the hooks {join_first(hooks, _MAX_LISTED)}"
+    if SKIP_DRAIN not in machine.metadata.annotations and (pending := _evict(cluster, machine, node, now)):
+        return pending
+    if SKIP_DETACH in machine.metadata.annotations or node.status_unknown:  # A detach needs a running kubelet.
+        return ""
+    try:
+        attachments = cluster.client.list_bounded(VolumeAttachment, "").items
+    except ApiError as error:
+        return f"cannot list VolumeAttachments: {error.message}"
+    attached = sorted(entry.volume for entry in attachments if entry.spec.node_name == node.name)
+    volumes = VolumeReader(cluster.client).unused(node, attached)
+    return f"waiting for volumes to detach: {join_first(volumes, _MAX_LISTED)}" if volumes else ""
+
+
+def _evict(cluster: NodeCluster, machine: Unstructured, node: CoreNode, now: datetime) -> str:
+    try:
+        remaining, incomplete = cluster.evictor.remaining_pods(node.name, resume=True)
+    except ApiError as error:
+        return f"cannot list its pods: {error.message}"
+    # Without a kubelet, a terminating pod never disappears.
+    pods = [pod for pod in remaining if _behavior(pod) != "skip" and not (node.status_unknown and is_overdue(pod, now))]
+    if evictable := [pod for pod in pods if _behavior(pod) != "waitcompleted"]:
+        progress = cluster.evictor.step(node.name, evictable, machine.metadata.deletion_timestamp or now)
+        return join_first(progress.blocking_pods, _MAX_LISTED, "; ") or "waiting for pods to terminate"
+    if pods:
+        return f"waiting for pod {pods[0].namespace}/{pods[0].name} to complete"
+    return incomplete.message if incomplete else ""
+
+
+def _behavior(pod: Pod) -> str:
+    return pod.metadata.labels.get("cluster.x-k8s.io/drain", "").lower().replace("-", "")
