@@ -99,7 +99,7 @@ def create_running_machine(world, owner):
     spec = {"clusterName": "home", "bootstrap": {"configRef": bootstrap}, "infrastructureRef": chassis, **provider_id}
     machine = create(world, MACHINE, {"metadata": owned_by(owner), "spec": spec}, {"nodeRef": {"name": "web"}})
     for kind in (BOOTSTRAP, CHASSIS):
-        create(world, kind, {"metadata": owned_by(machine), "spec": {}})
+        create(world, kind, {"metadata": owned_by(machine)})
     record = json.dumps([{key: five_spot.TAINT[key] for key in ("key", "effect")}])
     node_metadata = {"name": "web", "annotations": {f"{GROUP}/applied-taints": record}}
     create(
