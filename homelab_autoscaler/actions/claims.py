@@ -26,7 +26,7 @@ from homelab_autoscaler.actions.shed_claims import forget_shed_claim, is_discard
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
-from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
+from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, awaits_power_test, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over_to_user
 from homelab_autoscaler.install.lookup import APPLY_CRDS_HINT
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError, get_or_none
@@ -91,8 +91,12 @@ def _check_claimable(actor: Actor, slot: Node, *, force: bool) -> None:
 def _claim(actor: Actor, slot: Node, expires_at: datetime | None, *, force: bool) -> Outcome:
     existing = find_manual_claim(actor.client, slot)
     # When the machine was powered on manually, the operator created a claim whose expiry cannot be removed. To keep the
-    # machine on indefinitely, create a new claim.
-    if existing is None or (expires_at is None and source_of(existing) is MANUAL_POWER_ON):
+    # machine on indefinitely, create a new claim. The claim from `init` is replaced too, because a power test ends it.
+    if (
+        existing is None
+        or awaits_power_test(existing)
+        or (expires_at is None and source_of(existing) is MANUAL_POWER_ON)
+    ):
         outcome = create_claim(actor, slot, expires_at, {}, force=force)
     else:
         # A pool claim becomes the user's own.

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import ClaimPhase, Reason
-from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
 from homelab_autoscaler.slot.manual_request import ManualRequest
 
 if TYPE_CHECKING:
@@ -29,6 +29,7 @@ def carries_request(slot: Node, claim: NodeClaim) -> bool:
     """Return whether the slot has a manual request, and this claim carries it."""
     is_named = ManualRequest.read(slot) == ManualRequest(claim.uid)
     has_ended_request = claim.phase is ClaimPhase.COMPLETED or claim.status.reason is Reason.EMERGENCY_RECLAIM
+    has_ended_request |= awaits_power_test(claim) and claim.status.reason is Reason.SUPERSEDED
     return is_named and is_open_ended(claim) and not has_ended_request
 
 

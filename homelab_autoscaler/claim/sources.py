@@ -157,11 +157,18 @@ SOURCES: Final = {
     )
 }
 """Every source by its `Call`. Use it for records that store only the call, such as `status.lastClaim`."""
+INIT_REQUESTER: Final = "homelab-autoscaler init"
+"""The `spec.requestedBy` of the manual claim that keeps a new machine on until its power test passes."""
 
 
 def source_of(claim: NodeClaim) -> ClaimSource:
     """Return the source that created the claim."""
     return SOURCES[claim.spec.request.call]
+
+
+def awaits_power_test(claim: NodeClaim) -> bool:
+    """Return whether the claim only keeps its machine on until a power test passes."""
+    return source_of(claim) is MANUAL and claim.spec.requested_by == INIT_REQUESTER
 
 
 def is_in_target(claim: NodeClaim) -> bool:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import awaits_power_test, source_of
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group, NodeClaim
@@ -126,4 +126,5 @@ def can_hand_over(claim: NodeClaim) -> bool:
 
 def can_hand_over_to_user(claim: NodeClaim) -> bool:
     """Return whether the claim's machine may be handed over to a user's claim."""
-    return can_hand_over(claim) or (claim.wants_machine and source_of(claim).yields_to_users)
+    yields = source_of(claim).yields_to_users or awaits_power_test(claim)
+    return can_hand_over(claim) or (claim.wants_machine and yields)

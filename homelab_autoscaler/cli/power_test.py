@@ -7,6 +7,7 @@ example because the user's computer suspends, the operator restores the machine'
 
 from __future__ import annotations
 
+import signal
 import socket
 from dataclasses import replace
 from datetime import timedelta
@@ -20,7 +21,8 @@ from homelab_autoscaler.actions.lookup import find_closed_schedule, get_max_prov
 from homelab_autoscaler.claim.availability import AvailabilityInput
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.sources import MANUAL, SOURCES
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
+from homelab_autoscaler.claim.sources import ADOPTION, MANUAL, SOURCES, awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.doctor.power_cycle import (
@@ -35,7 +37,13 @@ from homelab_autoscaler.lifecycle.jobs.command import build_power_probe_command
 from homelab_autoscaler.runtime import MergePatch, get_or_none
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name
-from homelab_autoscaler.slot.power_test import MAX_POWER_CYCLE_TEST_DURATION, PowerTest
+from homelab_autoscaler.slot.power_test import (
+    MAX_POWER_CYCLE_TEST_DURATION,
+    PowerTest,
+    has_passed_test,
+    is_under_test,
+    passed_test_annotation,
+)
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
@@ -51,12 +59,27 @@ _PROGRESS_INTERVAL: Final = 30.0
 """Seconds without output after which the command prints what it waits for."""
 _METER_TIMEOUT: Final = 60.0
 """Seconds to wait for a power meter reading."""
+_SIGNAL_EXIT_BASE: Final = 128
+"""By shell convention, a process that a signal stops exits with this code plus the number of the signal."""
+
+
+def clean_up_on_signals() -> None:
+    """Make SIGTERM and SIGHUP exit with an exception, so that a test's `finally` blocks run."""
+
+    def stop(signal_number: int, _frame: object) -> None:
+        raise SystemExit(_SIGNAL_EXIT_BASE + signal_number)
+
+    for signal_number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(signal_number, stop)
 
 
 class PowerCycleRunner:
     """One power cycle test of one machine. All waits share a one-hour deadline."""
 
-    def __init__(self, client: Client, clock: Clock, settings: Settings, slot: Node) -> None:
+    def __init__(
+        self, client: Client, clock: Clock, settings: Settings, slot: Node, echo: Callable[[str], None] = typer.echo
+    ) -> None:
+        self._echo = echo
         self._client = client
         self._clock = clock
         self._settings = settings
@@ -87,11 +110,14 @@ class PowerCycleRunner:
         # - The machine is off (`original_claim` is None): create a claim and measure the boot. Then release the claim
         #   and wait until the machine is off.
         original_claim = restorable_claim(slot_state)
+        request = original_claim or find_claim_to_renew(slot_state.slot, slot_state.claims)
         annotation = PowerTest(
             until=self._deadline,
             previous_claim_source=original_claim.spec.request.call if original_claim else None,
             started_by=socket.gethostname(),
+            untested=request is not None and awaits_power_test(request),
         )
+        must_restore = original_claim is not None or annotation.untested
         try:
             self._annotate_slot(annotation)
             claim = original_claim or self._create_claim()
@@ -102,16 +128,33 @@ class PowerCycleRunner:
                 self._claims.release(claim, Reason.DELETED_BY_HAND)
                 self._print(f"Draining and powering off {self._slot.name}.")
             self._wait_until_off(claim)
+            must_restore = original_claim is not None
         finally:
             # The operator needs an expired annotation to restore the claim, and removes it afterwards.
-            self._annotate_slot(replace(annotation, until=self._clock.now()) if original_claim else None)
+            self._annotate_slot(replace(annotation, until=self._clock.now()) if must_restore else None)
         if original_claim:
             claim = self._wait_for("the operator restores the claim", self._find_claim_that_wants_machine)
             boot_steps = self._wait_until_ready(claim)
+        self._record_pass(claim)
         boot_timeout = claim.spec.max_node_provision_time or timedelta(seconds=self._settings.boot_budget)
         self._print(f"The power test of {self._slot.name} passed.")
         for line in recommendations(boot_steps, boot_timeout, self._watts):
             self._print(line)
+
+    def _record_pass(self, claim: NodeClaim) -> None:
+        """Record the result. If the claim is from `init`, the same write makes the operator adopt the machine."""
+        annotations = passed_test_annotation(self._slot)
+        if awaits_power_test(claim):
+            annotations |= PowerTest(self._clock.now(), ADOPTION.call).to_annotation()
+        patch = MergePatch({"metadata": {"annotations": annotations}})
+        self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
+
+        def has_ended() -> bool:  # Until then, the next machine of the pool cannot be tested.
+            state = self._read_slot_state()
+            return not is_under_test(state.slot) and not any(entry.is_starting_up for entry in state.claims)
+
+        if awaits_power_test(claim):
+            self._wait_for("the claim from init has ended", has_ended)
 
     def _check_preconditions(self, *, confirmed: bool) -> AvailabilityInput:
         """Return the slot's current state. Raise CommandError if the machine must not be tested now."""
@@ -165,6 +208,8 @@ class PowerCycleRunner:
     def _wait_until_ready(self, claim: NodeClaim) -> list[PowerCycleStep]:
         """Wait until the claim is ready, and return the steps of the boot with their times."""
         self._print(f"Powering on {self._slot.name} (claim {claim.name}).")
+        if awaits_power_test(claim):
+            self._print("If it stays off, press Ctrl-C before you press its power button. Otherwise the test passes.")
 
         def poll_ready() -> list[PowerCycleStep]:
             slot_state = self._read_slot_state()
@@ -264,7 +309,7 @@ class PowerCycleRunner:
 
     def _print(self, line: str) -> None:
         self._printed_at = self._clock.monotonic()
-        typer.echo(line)
+        self._echo(line)
 
     def _find_claim_that_wants_machine(self) -> NodeClaim | None:
         return next((claim for claim in self._read_slot_state().claims if claim.wants_machine), None)
@@ -289,9 +334,13 @@ def _current_claim(slot_state: AvailabilityInput, claim: NodeClaim) -> NodeClaim
 
 def _has_booted_on_request(slot_state: AvailabilityInput) -> bool:
     """Return whether the current or last claim booted the machine. Adopting a running machine does not count."""
+    if has_passed_test(slot_state.slot):
+        return True
+    if any(map(awaits_power_test, slot_state.claims)):
+        return False
     if any(claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims):
         return True
     last_claim = slot_state.slot.status.last_claim
-    if last_claim is None or not last_claim.reached_ready:
+    if last_claim is None or not last_claim.reached_ready or last_claim.reason is Reason.SUPERSEDED:
         return False
     return last_claim.call is None or not SOURCES[last_claim.call].machine_already_running

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1.node import MeterRecord
+from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import meter_ids, wake_on_lan_mac
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
+from homelab_autoscaler.slot.power_test import has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 
 if TYPE_CHECKING:
@@ -29,7 +31,7 @@ CHECK_OUTCOMES: Final = {
 
 
 def check_power_control(state: DoctorState) -> Iterator[Finding]:
-    """Report the probe of each slot's power drivers."""
+    """Report the probe of each slot's power drivers, and the machines that wait for a power test."""
     check = DoctorCheck.POWER_CONTROL
     if not state.slots:
         yield check.skipped("There are no machines to check.")
@@ -42,9 +44,14 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
             yield check.failed(result.message, name, fix=fix)
         else:
             yield Finding(check, CHECK_OUTCOMES[result.outcome], name, result.message)
-        if result.outcome is ProbeOutcome.INCOMPLETE:
+        if result.outcome is ProbeOutcome.INCOMPLETE and not has_passed_test(slot):
             command = f"homelab-autoscaler power test {slot.name}"
             yield check.skipped(f"The power command was not checked. To test it, run `{command}`.", name)
+    waiting = {(c.namespace, c.slot_name) for c in state.claims if c.wants_machine and awaits_power_test(c)}
+    for slot in state.slots:
+        if (slot.namespace, slot.name) in waiting:
+            fix = f"While you can reach its power button, run `homelab-autoscaler power test {slot.name} --yes`."
+            yield check.warning("The machine stays on until a power test passes.", state.name_of(slot), fix=fix)
 
 
 def check_shared_devices(state: DoctorState) -> Iterator[Finding]:

@@ -63,7 +63,9 @@ def find_successor_request(inputs: IntentInput, *, slot_controller_only: bool = 
     if manual is not None:
         inherited = {ANNOTATION_OUTSIDE_WINDOW, names.ANNOTATION_POOL_CLAIM}
         annotations = {key: value for key, value in manual.metadata.annotations.items() if key in inherited}
-        return ClaimRequest(MANUAL, manual.spec.max_node_provision_time, annotations=annotations)
+        return ClaimRequest(
+            MANUAL, manual.spec.max_node_provision_time, annotations=annotations, requested_by=manual.spec.requested_by
+        )
     if slot.spec.paused or operator.schedule_objection(snapshot, None):
         return None
     intents = inputs.intents(slot_controller_only=slot_controller_only)

@@ -6,13 +6,15 @@ interrupted.
 
 from __future__ import annotations
 
+import hashlib
+import json
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.slot.record import Record, Text, Time
+from homelab_autoscaler.slot.record import Flag, Record, Text, Time
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -23,7 +25,7 @@ _CLOCK_SKEW_ALLOWANCE: Final = timedelta(minutes=1)
 
 @dataclass(frozen=True)
 class PowerTest(Record):
-    """Set by `homelab-autoscaler power test` while it runs. The operator restores the machine's state afterwards."""
+    """Set by `power test` while it runs, and by `init` on a new slot. The operator then creates the machine's claim."""
 
     annotation = f"{names.GROUP}/power-test"
     repaired = True
@@ -34,6 +36,8 @@ class PowerTest(Record):
     """The `spec.request.call` of the claim to create again afterwards. Absent if the machine had no claim."""
     started_by: Text = ""
     """Who started the test."""
+    untested: Flag = False
+    """Create the claim that keeps the machine on until a test passes, instead of `previousClaimSource`."""
 
     def is_active(self, now: datetime) -> bool:
         """Return whether the test is still running. An `until` beyond the maximum duration counts as ended."""
@@ -43,3 +47,14 @@ class PowerTest(Record):
 def is_under_test(slot: Node) -> bool:
     """Return whether the slot has the annotation. An invalid or expired one counts until the operator removes it."""
     return PowerTest.annotation in slot.metadata.annotations
+
+
+def passed_test_annotation(slot: Node) -> dict[str, str]:
+    """Return the annotation that records a passed test of the slot's current power settings."""
+    settings = json.dumps(slot.spec.power.to_json() if slot.spec.power else None, sort_keys=True)
+    return {names.ANNOTATION_POWER_TEST_PASSED: hashlib.sha256(settings.encode()).hexdigest()[:16]}
+
+
+def has_passed_test(slot: Node) -> bool:
+    """Return whether a test has passed with the slot's current power settings."""
+    return passed_test_annotation(slot).items() <= slot.metadata.annotations.items()

@@ -20,6 +20,7 @@ from homelab_autoscaler.claim.sources import (
     MAINTENANCE,
     ROLLOUT,
     WAKE_ON_DEMAND,
+    awaits_power_test,
     describe_requester,
     source_of,
 )
@@ -260,6 +261,8 @@ def _describe_request(machine: MachineObjects) -> str:
     claim = machine.claim
     if claim is None:
         return "the claim has ended" if machine.has_read(NodeClaim) else "the claim could not be read"
+    if awaits_power_test(claim):
+        return f"stays on until `homelab-autoscaler power test {claim.slot_name} --yes` passes"
     request = f"requested by {describe_requester(claim)}"
     if source_of(claim) is ADOPTION:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations

@@ -95,7 +95,7 @@ class NodeClaimSpec(Spec):
     request: NodeClaimRequest
     """The source of the claim and its pool."""
     requested_by: Annotated[str | None, Bounds(max_length=256)] = None
-    """Who requested the machine, as free text. It is only displayed."""
+    """Who requested the machine, as free text. A passed power test ends a claim by `homelab-autoscaler init`."""
     requested_at: Time | None = None
     """When the machine was requested."""
     deadline_at: Time | None = None

@@ -138,7 +138,8 @@ spec:
                 - call
                 - group
               requestedBy:
-                description: Who requested the machine, as free text. It is only displayed.
+                description: Who requested the machine, as free text. A passed power test ends a claim by `homelab-autoscaler
+                  init`.
                 type: string
                 maxLength: 256
               requestedAt:

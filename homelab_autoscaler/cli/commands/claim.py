@@ -22,7 +22,7 @@ from homelab_autoscaler.actions import claims, keep_offs, pool_claims
 from homelab_autoscaler.actions.errors import ClosedWindowError, NotClaimedError
 from homelab_autoscaler.actions.pods import find_waking_pod
 from homelab_autoscaler.actions.times import parse_future_time
-from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     ContextOption,
@@ -111,7 +111,7 @@ def claim(
         def claim_slot(slot: Node) -> Goal:
             # `--wait` alone waits for an existing claim and keeps its expiry.
             existing = claims.find_manual_claim(cluster.client, slot) if seconds and not expires_at else None
-            if existing and source_of(existing) is MANUAL and not pool:
+            if existing and source_of(existing) is MANUAL and not (pool or awaits_power_test(existing)):
                 return machine_goal(slot, "ready", partial(_is_ready, cluster, existing))
             try:
                 outcome = (pool_claims if pool else claims).claim(actor_for(cluster), slot, expires_at, force=force)

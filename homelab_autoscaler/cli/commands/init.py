@@ -17,6 +17,7 @@ from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.cli.init.run import Init, InitOptions
 from homelab_autoscaler.cli.init.settings import Session
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT
+from homelab_autoscaler.cli.power_test import clean_up_on_signals
 from homelab_autoscaler.install.power_method import suggested_methods
 
 _DEFAULT_POOL: Final = "homelab"
@@ -98,8 +99,9 @@ def init(
     The command discovers addresses, host keys and certificates, and asks for the rest. It creates the Secrets, writes
     a YAML file for Git, prints the commands to run on each machine and tests access.
 
-    The command itself powers nothing off. By default, a new pool uses wake on demand: pending pods power machines on,
-    and a machine that no pod needs is powered off after ten minutes.
+    It then offers a power test. A running machine stays on until that test passes, unless its slot is applied from Git.
+    By default, a new pool uses wake on demand: pending pods power machines on, and a machine that no pod needs is
+    powered off after ten minutes.
 
     Run it again to add machines or to repeat the test. It never overwrites existing settings or Secrets.
 
@@ -117,6 +119,7 @@ def init(
         # For GitOps: write homelab.yaml and an encrypted Secret, and apply nothing
         homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal > secret.json
     """
+    clean_up_on_signals()
     flags = Flags(power or (), settings or (), secret_files or ())
     terminal = Terminal(is_interactive=sys.stdin.isatty(), use_stderr=print_secrets)
     pool_flags = [f"--pool={pool}"] if pool != _DEFAULT_POOL else []

@@ -5,8 +5,7 @@ The internal `power run` and `power probe` commands are the entry points of Jobs
 
 from __future__ import annotations
 
-import signal
-from typing import Annotated, Final
+from typing import Annotated
 
 import typer
 from rich.table import Table
@@ -26,7 +25,7 @@ from homelab_autoscaler.cli.connection import (
 from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, UsageError
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data, print_table
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
-from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.cli.power_test import PowerCycleRunner, clean_up_on_signals
 from homelab_autoscaler.cli.power_transcript import ProbeTranscript, probe_with_transcripts
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.cli.settings_flags import read_settings
@@ -34,9 +33,6 @@ from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeResult
-
-_SIGNAL_EXIT_BASE: Final = 128
-"""By shell convention, a process that a signal stops exits with this code plus the number of the signal."""
 
 app = App()
 
@@ -160,6 +156,7 @@ def power_test(
 
     A running machine is drained, powered off and powered on again. A machine that is off is powered on and off again.
     You can test one machine per pool at a time. If you interrupt the test, the operator restores the original state.
+    A passed test ends the claim with which `init` keeps a new machine on.
 
     Exit codes: 0 if the power cycle succeeded, 1 if it failed or cannot be tested now.
 
@@ -167,16 +164,10 @@ def power_test(
         # Test a machine for the first time, while you can reach its power button
         homelab-autoscaler power test mini-1 --yes
     """
-    for signal_number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(signal_number, _exit_after_cleanup)
+    clean_up_on_signals()
     with open_cluster(kubeconfig, context, namespace) as cluster:
         settings = read_settings(flag_values={})  # Only from environment variables and defaults.
         PowerCycleRunner(cluster.client, cluster.clock, settings, cluster.find(Node, machine)).run(confirmed=yes)
-
-
-def _exit_after_cleanup(signal_number: int, _frame: object) -> None:
-    """Exit with an exception, so that `finally` blocks run."""
-    raise SystemExit(_SIGNAL_EXIT_BASE + signal_number)
 
 
 @app.command()

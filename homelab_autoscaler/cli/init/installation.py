@@ -75,9 +75,12 @@ class Installation:
         for slot in self.slots:
             if slot.spec.kubernetes_node_name == node.name:
                 return f"already has a slot in namespace {slot.namespace}"
-        ready = node.condition("Ready")
-        is_ready = ready is not None and ready.status == "True"
-        return exclusion_reason(node, self.operator_nodes) or ("" if is_ready else "is not Ready")
+        return exclusion_reason(node, self.operator_nodes) or ("" if self.is_ready(node.name) else "is not Ready")
+
+    def is_ready(self, node_name: str) -> bool:
+        """Return whether the node was Ready when the command started."""
+        ready = self.nodes[node_name].condition("Ready") if node_name in self.nodes else None
+        return ready is not None and ready.status == "True"
 
     def check_available(self, name: str, pool: str) -> None:
         """Raise UsageError unless the node can be added to a pool."""

@@ -17,6 +17,9 @@ from homelab_api.core import Secret
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
+from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.manual_request import carries_request
+from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.init.answers import contradicts
 from homelab_autoscaler.cli.init.autoscaling import (
@@ -30,7 +33,9 @@ from homelab_autoscaler.cli.init.discovery import lookup_slot
 from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.settings import DeviceForm
 from homelab_autoscaler.cli.power_probe import probe_devices
+from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.cli.program import as_invoked
+from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.install import machine_setup
@@ -39,6 +44,7 @@ from homelab_autoscaler.install.power_method import PowerMethod, suggested_metho
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
+from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 
 if TYPE_CHECKING:
@@ -106,7 +112,7 @@ class Init:
         """Set up the named nodes, or the nodes that the user selects.
 
         Raises:
-            CommandError: The input is incomplete or invalid, or a machine failed the access test.
+            CommandError: The input is incomplete or invalid, or a machine failed a test.
         """
         if node_names:
             self._check_selection(node_names)
@@ -133,16 +139,24 @@ class Init:
         if unapplied and not self._apply(unapplied):
             self._terminal.print(f"Not applied. Commit {self._options.file} to Git, or apply and test it with:")
             self._terminal.print(f"  {again} --apply")
+            self._terminal.print(
+                "Warning: Slots that you apply from Git or with kubectl do not wait for a power test. Their machines "
+                "can be powered off before you know that they wake. Test each one right after you apply it:"
+            )
+            self._print_test_commands(unapplied)
             return
         # Without a terminal, the user has had no chance to run the setup commands.
         may_be_unprepared = () if self._terminal.is_interactive else filter(_uses_ssh, unapplied)
         untested = [slot.name for slot in (may_be_unprepared if secrets_exist else slots)]
-        self._test_access([slot for slot in slots if slot.name not in untested], again)
+        prepared = [slot for slot in slots if slot.name not in untested]
         if untested:
             self._terminal.print("\nAfter the steps above, you can check access without powering anything off:")
             self._terminal.print(f"  {self._installation.command('power', 'status', *untested)}")
-        self._terminal.print("\nNext, power a machine off and on again. Make sure that you can reach its power button:")
-        self._terminal.print(f"  {self._installation.command('power', 'test', slots[0].name, '--yes')}")
+        try:
+            self._test_access(prepared, again)
+            self._offer_power_tests(prepared)
+        finally:
+            self._print_remaining_tests(slots)
 
     def _read_file(self) -> list[JsonObject]:
         """Return the Groups and slots that the output file already has for the pools' namespace."""
@@ -359,12 +373,13 @@ class Init:
         return True
 
     def _apply(self, slots: Sequence[Node]) -> bool:
-        """Create the slots and their Groups if the user agrees, and wait until the machines are adopted."""
+        """Create the slots and their Groups if the user agrees, and wait until the machines are claimed."""
         groups = list(filter(None, map(self._find_group, sorted({slot.group for slot in slots}))))
         for group in groups:
             self._terminal.print(describe_power_off(group, has_cluster_autoscaler=self._installation.has_autoscaler))
         for line in preview_pods(self._installation, groups, slots):
             self._terminal.print(line)
+        self._terminal.print("If init applies the file, each running machine stays on until its power test passes.")
         question = f"Apply {self._options.file} now?"
         if not (self._terminal.confirm(question, default=True) if self._options.apply is None else self._options.apply):
             return False
@@ -375,20 +390,21 @@ class Init:
                 if body["kind"] == kind.resource.kind and body["metadata"]["name"] in names:
                     # With this annotation, a later `kubectl apply` of the file prints no warning.
                     annotations = body["metadata"].get("annotations", {}) | {_LAST_APPLIED: json.dumps(body)}
+                    if kind is Node and self._installation.is_ready(body["spec"]["kubernetesNodeName"]):
+                        # One write creates the slot and requests its claim, so an interrupt cannot separate them.
+                        annotations |= PowerTest(self._installation.clock.now(), untested=True).to_annotation()
                     metadata = body["metadata"] | {"annotations": annotations}
                     self._installation.client.create_json(
                         kind, body | {"metadata": metadata}, self._installation.namespace
                     )
-        self._wait_until_adopted(slots)
-        for purpose, command in (("keep a machine on", "claim"), ("power a machine off now", "unclaim")):
-            self._terminal.print(f"To {purpose}, run: {self._installation.command(command, slots[0].name)}")
+        self._wait_until_ready(slots)
         return True
 
-    def _wait_until_adopted(self, slots: Sequence[Node]) -> None:
+    def _wait_until_ready(self, slots: Sequence[Node]) -> None:
         client, clock, namespace = self._installation.client, self._installation.clock, self._installation.namespace
         deadline = clock.monotonic() + self._installation.timeout
         for slot in slots:
-            is_on = slot.spec.kubernetes_node_name in self._installation.nodes
+            is_on = self._installation.is_ready(slot.spec.kubernetes_node_name)
             while is_on and (current := client.get(Node, slot.name, namespace)).status.phase is not SlotPhase.READY:
                 if clock.monotonic() >= deadline:
                     explain = self._installation.command("explain", slot.name)
@@ -410,10 +426,48 @@ class Init:
             slots = [slot for slot in slots if results[slot.name].outcome is ProbeOutcome.FAILED]
             if slots and not terminal.confirm("Test again?", default=True):
                 raise CommandError(
-                    f"the access test failed for {', '.join(slot.name for slot in slots)}. To correct a setting, edit "
-                    f"{self._options.file} and apply it with kubectl. To enter other credentials, delete their Secret "
-                    f"in namespace {installation.namespace}. Then run:\n  {again}"
+                    f"the access test failed for {', '.join(slot.name for slot in slots)}. The pool stays active. "
+                    f"To correct a setting, edit {self._options.file} and apply it with kubectl. To enter other "
+                    f"credentials, delete their Secret in namespace {installation.namespace}. Then run:\n  {again}"
                 )
+
+    def _offer_power_tests(self, slots: Sequence[Node]) -> None:
+        """Test each machine for which the user agrees. Raise CommandError afterwards if a test did not pass."""
+        client, clock, terminal = self._installation.client, self._installation.clock, self._terminal
+        failed = []
+        for slot in slots:
+            question = (
+                f"\nA power test drains {slot.name}, and powers it off and on. Make sure that you can reach its power "
+                f"button.\nTest {slot.name} now?"
+            )
+            if has_passed_test(slot) or not terminal.confirm(question, default=False):
+                continue
+            try:
+                PowerCycleRunner(client, clock, read_settings(flag_values={}), slot, terminal.print).run(confirmed=True)
+            except CommandError as error:
+                terminal.print(f"FAIL  {slot.name}: {as_invoked(str(error))}")
+                failed.append(slot.name)
+        if failed:
+            raise CommandError(f"the power test did not pass for {', '.join(failed)}. The pool stays active.")
+
+    def _print_remaining_tests(self, slots: Sequence[Node]) -> None:
+        client, namespace = self._installation.client, self._installation.namespace
+        current = (client.get(Node, slot.name, namespace) for slot in slots)
+        for slot in (slot for slot in current if not has_passed_test(slot)):
+            test, claims = PowerTest.read(slot), list_claims_for_slots(client, namespace, {slot.name})
+            requests = [claim for claim in claims if claim.wants_machine or carries_request(slot, claim)]
+            if any(map(awaits_power_test, requests)):
+                state = f"The operator keeps {slot.name} on until its power test passes"
+            elif test and test.untested:
+                state = f"The operator completes the power cycle of {slot.name}, then keeps it on until a test passes"
+            else:
+                state = f"Warning: {slot.name} has not passed a power test, and the operator does not wait for one"
+            self._terminal.print(f"\n{state}. While you can reach its power button, run:")
+            self._print_test_commands([slot])
+
+    def _print_test_commands(self, slots: Sequence[Node]) -> None:
+        for slot in slots:
+            self._terminal.print(f"  {self._installation.command('power', 'test', slot.name, '--yes')}")
 
 
 def _steps(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:

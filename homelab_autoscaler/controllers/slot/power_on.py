@@ -119,6 +119,8 @@ def _has_resumed(heartbeats: HeartbeatTracker, snapshot: SlotSnapshot, record: P
 
 def adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Create a claim for a running machine that has none."""
+    if is_under_test(snapshot.slot):
+        return CONTINUE  # The annotation determines the claim.
     if snapshot.power is PowerState.OFF:
         # The kubelet runs, but the node is not Ready. That counts as off, so a claim would send a power-on command.
         return CONTINUE

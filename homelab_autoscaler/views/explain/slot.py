@@ -26,7 +26,14 @@ from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.deadlines import cordon_extension_end
 from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
 from homelab_autoscaler.claim.ranking import exhaustion_ends_at
-from homelab_autoscaler.claim.sources import ADOPTION, ROLLOUT, SCHEDULE, describe_requester, source_of
+from homelab_autoscaler.claim.sources import (
+    ADOPTION,
+    ROLLOUT,
+    SCHEDULE,
+    awaits_power_test,
+    describe_requester,
+    source_of,
+)
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
 from homelab_autoscaler.demand.idle import is_released_when_idle, stored_need
 from homelab_autoscaler.lifecycle import events
@@ -147,6 +154,8 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         is_off = status is DisplayStatus.BOOTING or snapshot.power is PowerState.OFF
         requested = "it has a claim" if is_off or is_restored else "it was already running when its pool adopted it"
+    elif claim is not None and awaits_power_test(claim):
+        requested = f"`homelab-autoscaler power test {claim.slot_name} --yes` has not passed yet"
     unclaimed = _why_unclaimed(snapshot)
     blocker = sentence(blocking_message(snapshot, settings))
     is_on = snapshot.power is PowerState.ON

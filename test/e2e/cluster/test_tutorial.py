@@ -88,6 +88,7 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
         ("Number", "1"),
         ("Press Enter", set_up_machine),
         ("Apply", "y"),
+        ("Test .* now", "n"),
     ]
     steps = tutorial_steps()
     init = next(step for step in steps if step.commands == "homelab-autoscaler init\n")

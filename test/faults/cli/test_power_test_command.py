@@ -6,16 +6,24 @@ import pytest
 from virtual.cluster import VirtualClock
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
+from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
 
 from homelab_api import names
 from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions.base import Actor
+from homelab_autoscaler.claim.sources import awaits_power_test
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.doctor.devices import check_power_control
+from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.power.result import PowerResult
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot.freeze import Freeze
 from homelab_autoscaler.slot.power_test import PowerTest
+from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeResult
 from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
@@ -257,3 +265,111 @@ def test_claim_is_not_created_from_a_slot_that_was_read_before_a_pause(cluster):
     with pytest.raises((CommandError, NotFoundError)):
         run_power_test(cluster)
     assert not [write for write in cluster.writes() if write.resource == "nodeclaims"]
+
+
+def is_waiting_for_test(cluster):
+    return any(
+        awaits_power_test(claim) and claim.wants_machine and claim.phase == "ready" for claim in cluster.claims()
+    )
+
+
+def doctor_output(cluster):
+    slot = cluster.slot()
+    probes = [(slot, ProbeResult(ProbeOutcome.INCOMPLETE, "logged in"))]
+    state = DoctorState(DoctorTarget(("lab",)), slots=(slot,), claims=tuple(cluster.claims()), probes=probes)
+    return str(list(check_power_control(state)))
+
+
+@pytest.fixture
+def new_cluster(cluster):
+    """A cluster in which `init` was killed directly after it had created the slot."""
+    demand = {"pods": "All", "idleTimeout": "2m"}
+    cluster.apply_group(adoptRunningMachines=True, wakeOnDemand=demand, manualPowerOn={"keepFor": "2m"})
+    cluster.add_machine(on=True, create_slot=False)
+    cluster.until("the node is registered", cluster.node)
+    body = cluster.slot_body("m", **redfish_slot_spec("m"))
+    body["metadata"]["annotations"] = PowerTest(cluster.clock.now(), untested=True).to_annotation()
+    cluster.client.create_json(Node, body, "lab")
+    cluster.until("claimed", lambda: is_waiting_for_test(cluster), within=30)
+    return cluster
+
+
+def test_new_machine_stays_on_until_its_test_passes(new_cluster):
+    cluster = new_cluster
+    cluster.restart()
+    cluster.run(900)
+    assert job_commands(cluster) == []
+    (summary,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
+    assert "power test m --yes" in summary.reason
+    assert "power test m --yes" in doctor_output(cluster)
+
+    run_power_test(cluster)
+
+    assert (ready_claim_calls(cluster), job_commands(cluster)) == (["Adopt"], ["off", "on"])
+    cluster.run(1200)
+    assert job_commands(cluster) == ["off", "on", "off"]
+    assert "power test" not in doctor_output(cluster)
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"power": {"redfish": {"system": "other"}}}}))
+    assert "was not checked" in doctor_output(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("failure", ["on", "on, twice", "off", "interrupt"])
+def test_new_machine_still_waits_after_a_test_that_did_not_pass(new_cluster, failure):
+    def on_sleep():
+        if failure == "interrupt":
+            raise KeyboardInterrupt
+
+    cluster, command = new_cluster, failure.partition(",")[0]
+    cluster.set_power_script(command, "m", commands_sent=0, code=13, result=PowerResult(message="denied"))
+    with pytest.raises((CommandError, KeyboardInterrupt)):
+        run_power_test(cluster, on_sleep)
+    cluster.restart()
+    cluster.run(900)
+    if "twice" in failure:
+        with pytest.raises(CommandError, match="did not power on"):
+            run_power_test(cluster)
+        cluster.run(900)
+    if command == "on":
+        cluster.press_power_button()
+    cluster.set_power_script("off", "m")
+
+    cluster.until("claimed again", lambda: is_waiting_for_test(cluster), step=10)
+    cluster.run(900)
+    assert (cluster.power(), is_waiting_for_test(cluster)) == ("up", True)
+    with pytest.raises(CommandError, match="--yes"):
+        run_power_test(cluster, confirmed=False)
+
+
+@pytest.mark.exhaustive
+def test_passed_test_does_not_end_the_claim_of_a_user(new_cluster):
+    claims.claim(Actor(new_cluster.client, new_cluster.clock), new_cluster.slot(), None)
+    new_cluster.run(30)
+    run_power_test(new_cluster)
+    new_cluster.run(900)
+    assert (ready_claim_calls(new_cluster), job_commands(new_cluster)) == (["Manual"], ["off", "on"])
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("end", ["unclaim", "kill switch"])
+def test_new_machine_ignores_a_closed_window_but_can_be_powered_off(new_cluster, end):
+    cluster = new_cluster
+    cluster.apply_schedule()
+    cluster.advance_to("09:30")
+    assert is_waiting_for_test(cluster)
+    if end == "unclaim":
+        claims.release(Actor(cluster.client, cluster.clock), cluster.slot())
+    else:
+        cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"killSwitch": True}}))
+    cluster.run(900)
+    assert job_commands(cluster) == ["off"]
+
+
+@pytest.mark.exhaustive
+def test_new_machine_is_shed_and_waits_again_after_the_power_cut(new_cluster):
+    new_cluster.apply_group(ups=UPS_SPEC)
+    new_cluster.ups.report(LOW_BATTERY)
+    new_cluster.until("off", lambda: is_off_and_idle(new_cluster), step=10)
+    new_cluster.ups.report(MAINS)
+    new_cluster.until("claimed again", lambda: is_waiting_for_test(new_cluster), step=10)

@@ -18,8 +18,9 @@ from terminal import run_in_terminal
 
 from homelab_api.core import CoreNode, Pod, Secret
 from homelab_api.driver_catalog import DRIVERS
-from homelab_api.v2alpha1 import Group, Node, SlotPower
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
 from homelab_autoscaler.install.roles import AUTOSCALER, POOLS_NAMESPACE
+from homelab_simulation.demo.pool import CREDENTIALS_SECRET
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -38,7 +39,7 @@ class Lab:
 
     def machine(self, suffix):
         name = f"{self.pool}-{suffix}"
-        self.cluster.machine_without_slot(name)
+        self.bmc_url = self.cluster.machine_without_slot(name)
         self.cluster.pool().until("the node is Ready", lambda: self.cluster.pool().is_node_ready(name))
         return name
 
@@ -68,6 +69,10 @@ class Lab:
 
     def group_in_file(self):
         return next(body["spec"] for body in yaml.safe_load_all(self.file.read_text()) if body["kind"] == "Group")
+
+    def claim_sources(self):
+        claims = self.cluster.client.list(NodeClaim, POOLS_NAMESPACE).items
+        return {c.slot_name: c.spec.request.call for c in claims if c.wants_machine and self.pool in c.slot_name}
 
     def names(self, kind):
         return {obj.name for obj in self.cluster.client.list(kind, POOLS_NAMESPACE).items if self.pool in obj.name}
@@ -106,7 +111,10 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
         written = lab.file.read_text()
         assert lab.slots_in_file()[mini]["power"]["shutdown"]["ssh"]["hostKey"] in sshd.settings()["hostKey"]
         assert not re.search(f"{bmc.secrets['password']}|PRIVATE KEY", written + first)
-        assert f"FAIL  {mini}" in lab.init(mini, code=1).stdout, "the key is not authorized yet"
+        failed = lab.init(mini, code=1)
+        assert f"FAIL  {mini}" in failed.stdout, "the key is not authorized yet"
+        assert f"keeps {mini} on until" in failed.stdout
+        assert "The pool stays active" in failed.stderr
 
         (key,) = re.findall(r"ssh-ed25519 \S+(?= homelab-autoscaler)", first)
         (sshd.folder / "allowed").write_text(f'restrict,command="{sshd.folder}/off.sh" {key}\n')
@@ -118,6 +126,26 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
         assert sshd.commands() == bmc.commands() == []
     assert {lab.cluster.client.get(Node, name, POOLS_NAMESPACE).status.phase for name in (mini, server)} == {"ready"}
     assert lab.cluster.kubectl("apply", "-f", str(lab.file)).stderr == ""
+    assert lab.claim_sources() == {mini: "Manual", server: "Manual"}
+
+
+@pytest.mark.exhaustive
+def test_only_machines_that_pass_the_offered_power_test_stop_waiting(lab):
+    nodes = first, second, declined = [lab.machine(number) for number in range(3)]
+    flags = [
+        "--power=redfish",
+        f"--set=redfish.address={lab.bmc_url}",
+        f"--set=redfish.secretName={CREDENTIALS_SECRET}",
+    ]
+    flags += [f"--set={node}:redfish.system={node}" for node in nodes]
+    assert "from Git or with kubectl do not wait" in lab.init(*nodes, *flags, "--autoscaling=none").stdout
+    select, decline = ("Which nodes", " ".join(nodes)), (f"Test {declined} now", "")
+
+    lab.init_in_terminal(select, ("Apply", ""), (f"Test {first} now", "y"), (f"Test {second} now", "y"), decline)
+    screen = lab.init_in_terminal(select, decline)
+
+    assert lab.claim_sources() == {first: "Adopt", second: "Adopt", declined: "Manual"}
+    assert re.findall(r"power test (\S+) --yes", screen) == [declined]
 
 
 @pytest.mark.exhaustive
@@ -139,6 +167,7 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
             ("redfish.username", "admin"),
             ("redfish.password", bmc.secrets["password"]),
             ("Apply", ""),
+            ("Test .* now", ""),
         )
 
     assert re.search(r"cp +no, it is a control plane node", screen)

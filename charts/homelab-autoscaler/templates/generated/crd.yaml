@@ -1099,7 +1099,7 @@ spec:
                   maxLength: 64
                   type: string
                 requestedBy:
-                  description: 'Who requested the machine, as free text. It is only displayed.'
+                  description: 'Who requested the machine, as free text. A passed power test ends a claim by `homelab-autoscaler init`.'
                   maxLength: 256
                   type: string
                 slotRef:
