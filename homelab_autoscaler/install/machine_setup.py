@@ -6,6 +6,7 @@ They can be run more than once.
 from __future__ import annotations
 
 import hashlib
+import re
 import shlex
 from typing import TYPE_CHECKING, Final
 
@@ -25,27 +26,64 @@ ExecStart=ethtool -s %i wol g
 WantedBy=multi-user.target
 UNIT
 command -v ethtool >/dev/null || { echo 'Install ethtool, then run this again.'; exit 1; }
-cards=$(for card in $(ls /sys/class/net); do
-  if ethtool "$card" 2>/dev/null | grep -q 'Supports Wake-on: .*g'; then echo "$card"; fi
-done)
-[ -n "$cards" ] || { echo 'No network card supports Wake-on-LAN. Check the firmware settings.'; exit 1; }
-for card in $cards; do systemctl --quiet enable --now "wake-on-lan@$card"; done
+enabled=
+advice='Enable Wake-on-LAN and disable ErP or deep sleep in the firmware settings, then run this again.'
+for card in $(ls /sys/class/net); do
+  if ethtool -s "$card" wol g 2>/dev/null && ethtool "$card" | grep -q '^[[:space:]]*Wake-on: .*g'; then
+    systemctl --quiet enable "wake-on-lan@$card"
+    enabled=yes
+  elif ethtool "$card" 2>/dev/null | grep -q 'Supports Wake-on: .*g'; then
+    echo "Warning: $card rejected the setting, so it cannot wake the machine. $advice"
+  fi
+done
+[ -n "$enabled" ] || { echo "No network card accepts Wake-on-LAN. $advice"; exit 1; }
 """
-
-
+RESTART_KUBELET_COMMANDS: Final = """\
+# Restart the kubelet after every resume, so that the node registers again.
+for service in kubelet k3s-agent rke2-agent k0sworker snap.microk8s.daemon-kubelite ''; do
+  [ -n "$service" ] || { echo 'No kubelet service is running. Set spec.power.sleep to keepNode.'; exit 1; }
+  if systemctl --quiet is-active "$service.service"; then break; fi
+done
+targets='suspend.target hibernate.target hybrid-sleep.target suspend-then-hibernate.target'
+cat >/etc/systemd/system/kubelet-after-sleep.service <<UNIT
+[Unit]
+After=$targets
+[Service]
+Type=oneshot
+ExecStart=systemctl --no-block restart $service.service
+[Install]
+WantedBy=$targets
+UNIT
+systemctl --quiet enable kubelet-after-sleep.service
+"""
+SUDO: Final = "sudo -n "
+_SYSTEMCTL: Final = re.compile(r"(?:sudo (?:-n )?)?(?:(?:/usr)?/bin/)?systemctl (?P<arguments>[a-z =-]+)")
+_SLEEP_VERBS: Final = frozenset({"suspend", "hibernate", "hybrid-sleep", "suspend-then-hibernate", "sleep"})
 _ALLOWED_COMMANDS: Final = ".ssh/homelab-autoscaler-commands"
 """Has the SHA-256 of each command that the key may run. sshd uses one line per key, but a host can serve many slots."""
+
+
+def systemctl_arguments(settings: JsonObject) -> str:
+    """Return the arguments if the SSH command is only a call of systemctl on the machine itself, or else ""."""
+    match = _SYSTEMCTL.fullmatch(" ".join((settings.get("command") or "systemctl poweroff").split()))
+    return match["arguments"] if match and not settings.get("otherHost") else ""
+
+
+def suspends(settings: JsonObject) -> bool:
+    """Return whether the SSH command suspends or hibernates the machine."""
+    return not _SLEEP_VERBS.isdisjoint(systemctl_arguments(settings).split())
 
 
 def ssh_commands(settings: JsonObject, public_key: str) -> str:
     """Return commands that create the user if necessary, and authorize the key for the slot's command only.
 
     Args:
-        settings: The settings of the SSH driver. With a custom command, the sudo rules are left to the user.
+        settings: The settings of the SSH driver. Only a call of systemctl gets a sudo rule.
         public_key: The key in the format of authorized_keys.
     """
     user, powers_off = settings.get("user", "root"), not settings.get("command")
-    needs_sudo = powers_off and user != "root"
+    arguments = systemctl_arguments(settings)
+    needs_sudo = arguments and user != "root"
     if powers_off:
         # The pattern matches the driver's default command. A login test or another slot's command must not power off.
         power_off = "sudo -n systemctl poweroff" if needs_sudo else "systemctl poweroff"
@@ -78,10 +116,10 @@ grep -qsxF {checksum} {_ALLOWED_COMMANDS} ||
 chmod 644 {_ALLOWED_COMMANDS}
 """
     if needs_sudo:
-        commands += """\
-echo "$user ALL=(root) NOPASSWD: $(command -v systemctl) poweroff" >/etc/sudoers.d/homelab-autoscaler
+        commands += f"""\
+echo "$user ALL=(root) NOPASSWD: $(command -v systemctl) {arguments}" >/etc/sudoers.d/homelab-autoscaler
 chmod 440 /etc/sudoers.d/homelab-autoscaler
-sudo -u "$user" sudo -n -l systemctl poweroff >/dev/null || { echo 'sudo ignores /etc/sudoers.d.'; exit 1; }
+sudo -u "$user" sudo -n -l systemctl {arguments} >/dev/null || {{ echo 'sudo ignores /etc/sudoers.d.'; exit 1; }}
 """
     return commands
 

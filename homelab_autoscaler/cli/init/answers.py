@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +15,7 @@ from pydantic import JsonValue, TypeAdapter, ValidationError
 from homelab_api.addresses import invalid_addresses
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.install.machine_setup import SUDO
 from homelab_autoscaler.install.power_method import PowerMethod, driver_schema, field_schema, find_driver
 
 if TYPE_CHECKING:
@@ -59,6 +61,14 @@ class Terminal:
             question, default, hide_input=hidden, show_default=bool(default), err=self.use_stderr
         )
         return answer if hidden else answer.strip()
+
+    def ask_until_valid(self, question: str, accept: Callable[[str], T], default: str | None = None) -> T:
+        """Return `accept(answer)`. Repeat the question while that raises UsageError."""
+        while True:
+            try:
+                return accept(self.ask(question, default))
+            except UsageError as error:
+                self.print(f"  {str(error).rstrip('.')}.")
 
     def confirm(self, question: str, *, default: bool) -> bool:
         """Ask a yes/no question. Without a terminal, the answer is no."""
@@ -107,15 +117,16 @@ def contradicts(driver: str, current: JsonObject, requested: JsonObject, prefix:
         if isinstance(value, dict):
             return contradicts(driver, current.get(name) or {}, value, f"{prefix}{name}.")
         actual = current.get(name, field_schema(driver, prefix + name).get("default"))
-        return actual not in (value, f"http://{value}", f"https://{value}")
+        return actual not in (value, f"http://{value}", f"https://{value}", f"{SUDO}{value}")
 
     return any(differs(name, value) for name, value in requested.items())
 
 
 def read_secret_file(path: str, what: str) -> str:
     """Return the content of a file, or of stdin for "-". Errors omit the path, which could be a mistyped password."""
+    expanded = os.path.expanduser(path)  # noqa: PTH111 - Path.expanduser raises RuntimeError for a mistyped user
     try:
-        return sys.stdin.read() if path == "-" else Path(path).expanduser().read_text(encoding="utf-8")
+        return sys.stdin.read() if path == "-" else Path(expanded).read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else "not a text file"
         raise UsageError(

@@ -11,6 +11,7 @@ from homelab_api.http_requests import SECRET_PLACEHOLDER
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init.answers import PUBLIC_SECRET_KEYS, read_secret_file
 from homelab_autoscaler.cli.init.discovery import import_asyncssh
+from homelab_autoscaler.power.transport.talos_login import talosconfig_roles
 from homelab_autoscaler.runtime import get_or_none
 
 if TYPE_CHECKING:
@@ -21,8 +22,7 @@ if TYPE_CHECKING:
 
 _SSH_KEY: Final = "ssh-privatekey"
 _OPTIONAL_KEYS: Final = {"ssh": ("passphrase",), "plug": ("username",)}
-_FILE_SUFFIXES: Final = (".crt", ".key", "talosconfig")
-"""Keys with these suffixes hold several lines, so a prompt asks for a file."""
+_TALOSCONFIG: Final = "talosconfig"
 
 
 def _required_login(driver: str, settings: JsonObject) -> tuple[str, ...] | None:
@@ -72,6 +72,8 @@ class Credentials:
                     f"  kubectl --namespace {self._installation.namespace} delete secret {name}"
                 )
             return True
+        if _TALOSCONFIG in values:
+            self._checked_talosconfig(values[_TALOSCONFIG])
         if driver == "ssh" and _SSH_KEY not in values:
             values[_SSH_KEY] = import_asyncssh().generate_private_key("ssh-ed25519").export_private_key().decode()
         is_required = required_login is not None or "secretName" in settings
@@ -80,6 +82,8 @@ class Credentials:
             can_skip = not values and (login != logins[-1] or not is_required)
             if self._complete(values, login, node, driver, can_skip=can_skip):
                 self.new[name] = values
+                if driver == "ssh":
+                    self.public_key(name)  # Rejects an unusable key before the next question.
                 return True
         return False
 
@@ -108,6 +112,24 @@ class Credentials:
             for name, values in self.new.items()
         ]
 
+    def _checked_talosconfig(self, text: str) -> str:
+        """Return the text. Raise UsageError if it cannot shut a machine down, and warn if it can do much more."""
+        fix = "Create one with `talosctl config new --roles os:operator FILE`."
+        try:
+            roles = talosconfig_roles(text)
+        except Exception:  # noqa: BLE001 - the exception may quote the private key
+            raise UsageError(f"the file is not a talosconfig with ca, crt and key in its context. {fix}") from None
+        if "os:admin" in roles:
+            self._terminal.print(
+                "  Warning: This talosconfig has the role os:admin, so anyone who can read its Secret controls the "
+                f"whole cluster. A talosconfig with os:operator is enough. {fix}"
+            )
+            if self._terminal.is_interactive and not self._terminal.confirm("  Store it anyway?", default=False):
+                raise UsageError("the talosconfig was not stored. Give another file.")
+        elif "os:operator" not in roles:
+            raise UsageError(f"the talosconfig has no role that may shut down a machine. {fix}")
+        return text
+
     def _read(self, name: str) -> dict[str, str] | None:
         if name in self.new:
             return self.new[name]
@@ -125,8 +147,11 @@ class Credentials:
                     return False
                 flag, value = ("--set", "VALUE") if key in PUBLIC_SECRET_KEYS else ("--secret-file", "FILE")
                 raise UsageError(f"{node} needs {driver}.{key}. Add {flag} {node}:{driver}.{key}={value}.")
-            if key.endswith(_FILE_SUFFIXES):
-                answer = read_secret_file(self._terminal.ask(f"  File with {driver}.{key}"), f"{driver}.{key}")
+            if key == _TALOSCONFIG:
+                answer = self._terminal.ask_until_valid(
+                    f"  File with {driver}.{key}",
+                    lambda path: self._checked_talosconfig(read_secret_file(path, _TALOSCONFIG)),
+                )
             else:
                 question = f"  {driver}.{key}{' (Enter for none)' if is_optional else ''}"
                 answer = self._terminal.ask(question, "" if is_optional else None, hidden=key not in PUBLIC_SECRET_KEYS)

@@ -14,6 +14,7 @@ from homelab_autoscaler.doctor.state import find_chart_autoscaler
 from homelab_autoscaler.install.lookup import find_operator_namespace, find_operator_nodes
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
+from homelab_autoscaler.install.power_method import PLACEHOLDER, Operation, driver_schema
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, InvalidError, KindNotServedError, NotFoundError
 
 if TYPE_CHECKING:
@@ -112,6 +113,22 @@ class Installation:
             raise UsageError(
                 f'namespace "{self.namespace}" not found. Set --namespace to the Helm value pools.namespace.'
             ) from error
+
+    def validate_setting(self, driver: str, operation: Operation, name: str, value: object) -> None:
+        """Raise UsageError if the API server would reject one field of a driver, whatever the other fields are."""
+        schema, settings = driver_schema(driver), {name: value}
+        for required in schema["required"]:  # The API server skips its CEL rules if a required field is missing.
+            field = schema["properties"][required]
+            settings.setdefault(required, 1 if field["type"] == "integer" else field.get("enum", [PLACEHOLDER])[0])
+        spec = {"kubernetesNodeName": "check.invalid", "power": {operation: {driver: settings}}}
+        try:
+            self.client.create_json(Node, {"metadata": {"name": "check"}, "spec": spec}, self.namespace, dry_run=True)
+        except ApiError as error:  # `validate` reports all other errors later.
+            for cause in error.causes():
+                path = cause.field.removeprefix(f"spec.power.{operation}.")
+                if f"{path}.".startswith((f"{driver}.{name}.", f"{driver}.{name}[")):
+                    problem = cause.message.removeprefix('Invalid value: "string": ')
+                    raise UsageError(f"{path}: {problem}") from error
 
     def check_wake_on_lan_enabled(self, slot: JsonObject) -> None:
         """Raise CommandError if the operator's webhook rejects this slot because it uses Wake-on-LAN."""

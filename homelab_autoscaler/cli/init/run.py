@@ -7,6 +7,7 @@ changed, so the command can be run again to add machines, to apply a file later 
 from __future__ import annotations
 
 import json
+import os
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
@@ -16,6 +17,7 @@ from pydantic import ValidationError
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_api.v2alpha1.demand import WakeFor
+from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.actions.lookup import unreconciled_slots_warning
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.manual_request import carries_request
@@ -119,6 +121,9 @@ class Init:
         else:
             node_names = self._select_nodes()
         new_nodes = [name for name in node_names if name not in self._slots]
+        file = self._options.file
+        if new_nodes and not os.access(file if file.exists() else file.parent, os.W_OK):
+            raise UsageError(f"cannot write {file}. Check its directory, or choose another path with --file.")
         self._define_group(new_nodes)
         slots = [self._new_slot(name) if name in new_nodes else self._existing_slot(name) for name in node_names]
         self._session.flags.check_all_used()
@@ -271,6 +276,9 @@ class Init:
             power = method.build(
                 lambda driver, operation: DeviceForm(self._session, node, method, driver, operation).fill(name, pool)
             )
+            shutdown = power.get("shutdown", {})
+            if any(machine_setup.suspends(step.get("ssh", {})) for step in shutdown.get("sequence", [shutdown])):
+                power["sleep"] = Sleep.RESTART.value
             body = slot_manifest(node, name, pool, installation.namespace, power)
             self._check_devices(Node.from_json(body))
             installation.validate(Node, body)
@@ -337,6 +345,8 @@ class Init:
                 host = settings["host"] if settings.get("otherHost") else slot.name
                 key = self._session.credentials.public_key(settings["secretName"])
                 commands.setdefault(host, {})[machine_setup.ssh_commands(settings, key)] = None
+                if slot.spec.power and slot.spec.power.sleep is Sleep.RESTART and not settings.get("otherHost"):
+                    commands[host][machine_setup.RESTART_KUBELET_COMMANDS] = None
             if "wakeOnLan" in steps and "talos" not in steps:  # Talos has no shell.
                 commands.setdefault(slot.name, {})[machine_setup.WAKE_ON_LAN_COMMANDS] = None
         hosts_by_block: dict[str, list[str]] = {}

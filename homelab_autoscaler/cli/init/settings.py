@@ -11,6 +11,7 @@ from homelab_api.drivers import Amt
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init import discovery
 from homelab_autoscaler.cli.init.answers import convert
+from homelab_autoscaler.install.machine_setup import SUDO, suspends, systemctl_arguments
 from homelab_autoscaler.install.power_method import driver_schema, only_powers_on
 
 if TYPE_CHECKING:
@@ -39,6 +40,8 @@ class Session:
     flags: Flags
     terminal: Terminal
     credentials: Credentials
+    answers: dict[tuple[str, ...], str] = field(default_factory=dict)
+    """Earlier answers. They are the defaults if a machine's settings are rejected as a whole."""
 
 
 @dataclass(slots=True)
@@ -56,9 +59,10 @@ class DeviceForm:
         """Return the complete settings.
 
         Raises:
-            UsageError: A value is missing and there is no terminal to ask for it.
+            UsageError: A flag is invalid, or a value is missing and there is no terminal to ask for it.
         """
-        self.values = self.session.flags.settings(self.node.name, self.driver, self.operation)
+        for name, value in self.session.flags.settings(self.node.name, self.driver, self.operation).items():
+            self._set(name, value)
         schema = driver_schema(self.driver)
         if self.driver == "wakeOnLan":
             self._discover("mac", lambda: discovery.mac_address(self.session.installation, self.node, self.values))
@@ -66,9 +70,8 @@ class DeviceForm:
             self._fill_ssh()
         elif self.driver == "talos":
             self._discover("node", lambda: self.node.internal_ip)
-        for name in schema["properties"]:
-            if name != "secretName" and name in schema["required"]:
-                self._ask(name)
+        for name in (name for name in schema["required"] if name != "secretName"):
+            self._ask(name)
         # These drivers have fields that are required only in some configurations.
         if fill_variant := {"plug": self._fill_plug, "snmp": self._fill_snmp, "http": self._fill_http}.get(self.driver):
             fill_variant()
@@ -80,6 +83,14 @@ class DeviceForm:
             # The machines of a pool share one SSH key, so that they all get the same setup commands.
             self._fill_secret(f"{pool if self.driver == 'ssh' else slot_name}-{self.driver}")
         return {name: self.values[name] for name in schema["properties"] if name in self.values}
+
+    def _set(self, name: str, value: object) -> None:
+        """Store a field's value. Raise UsageError if the API server rejects it."""
+        is_url = name == "address" and "certificateSha256" in driver_schema(self.driver)["properties"]
+        if is_url and "://" not in str(value):
+            value = f"{'http' if DRIVERS[self.driver].relay else 'https'}://{value}"  # Smart plugs rarely support TLS.
+        self.session.installation.validate_setting(self.driver, self.operation, name, value)
+        self.values[name] = value
 
     def _fill_secret(self, default_name: str) -> None:
         if "secretName" in driver_schema(self.driver)["required"]:
@@ -104,6 +115,22 @@ class DeviceForm:
             self.values.setdefault("user", _SSH_USER)  # The setup commands create this user.
         port = self.values.get("port", driver_schema("ssh")["properties"]["port"]["default"])
         self._discover("hostKey", lambda: discovery.host_key(self.values["host"], port))
+        if not self.values.get("otherHost"):
+            self._fill_shutdown_command()
+
+    def _fill_shutdown_command(self) -> None:
+        terminal, values = self.session.terminal, self.values
+        # Other devices may report a suspended machine as on, or remove its power.
+        can_choose = self.method.on == "wakeOnLan" and "command" not in values
+        if can_choose and terminal.confirm("  Suspend instead of powering off?", default=False):
+            values["command"] = "systemctl suspend"
+        if suspends(values) and values["user"] != "root" and "sudo" not in values["command"]:
+            values["command"] = SUDO + values["command"]
+        if not systemctl_arguments(values):
+            terminal.print(
+                "  Warning: init writes no sudo rule for this ssh.command. If the command suspends the machine, also "
+                "follow docs/guides/power/sleep.md."
+            )
 
     def _fill_plug(self) -> None:
         if self.values["kind"] != "homeassistant":
@@ -151,9 +178,6 @@ class DeviceForm:
         self._offer("auth")
 
     def _fill_certificate(self) -> None:
-        if "://" not in self.values["address"]:
-            scheme = "http" if DRIVERS[self.driver].relay else "https"  # Smart plugs rarely support TLS.
-            self.values["address"] = f"{scheme}://{self.values['address']}"
         address = self.values["address"]
         if self.driver == "amt":
             with suppress(ValueError):  # The discovery reports an invalid address.
@@ -222,13 +246,15 @@ class DeviceForm:
         if terminal.is_interactive:
             terminal.print(f"  {description}")
             question = f"  {self.driver}.{name}{' (Enter to skip)' if is_optional else ''}"
-            while answer := terminal.ask(question, "" if is_optional else default and str(default)):
-                try:
-                    self.values[name] = convert(self.driver, name, answer)
-                except UsageError as error:
-                    terminal.print(f"  {error}.")
-                else:
-                    return
+            key = (self.node.name, self.driver, self.operation, name)
+
+            def accept(answer: str) -> str:
+                if answer or not is_optional:
+                    self._set(name, convert(self.driver, name, answer))
+                return answer
+
+            suggestion = "" if is_optional else self.session.answers.get(key) or (default and str(default))
+            self.session.answers[key] = terminal.ask_until_valid(question, accept, suggestion)
         elif default is None:
             has_two_forms = self.operation == "shutdown" or self.driver == "ssh"
             scope = self.operation if has_two_forms and self.method.on == self.method.off else self.driver

@@ -67,8 +67,17 @@ def read_login(context: DriverContext, secret_name: str) -> TalosLogin:
             f'the client certificate in Secret "{secret_name}" expired on {expires:%Y-%m-%d}. Create a new one with '
             "`talosctl config new`"
         )
+    return TalosLogin(tls, _roles(certificate), expires)
+
+
+def talosconfig_roles(text: str) -> frozenset[str]:
+    """Return the roles of the current context. Raises any exception for malformed text, and may quote the text."""
+    return _roles(_parse_talosconfig(text)[1])
+
+
+def _roles(certificate: x509.Certificate) -> frozenset[str]:
     organizations = certificate.subject.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)
-    return TalosLogin(tls, frozenset(str(attribute.value) for attribute in organizations), expires)
+    return frozenset(str(attribute.value) for attribute in organizations)
 
 
 def _parse_talosconfig(text: str) -> tuple[ssl.SSLContext, x509.Certificate, bytes]:

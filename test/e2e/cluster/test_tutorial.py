@@ -86,6 +86,7 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
         ("Which nodes", machine.name),
         ("Autoscaling", "1"),
         ("Number", "1"),
+        ("Suspend", "n"),
         ("Press Enter", set_up_machine),
         ("Apply", "y"),
         ("Test .* now", "n"),

@@ -12,6 +12,7 @@ import yaml
 from devices.ipmi import IpmiBmc
 from devices.openssh import OpenSshMachine
 from devices.sushy import SushyBmc
+from devices.talos import TalosMachine
 from doc_snippets import code_blocks
 from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 from terminal import run_in_terminal
@@ -20,7 +21,6 @@ from homelab_api.core import CoreNode, Pod, Secret
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
 from homelab_autoscaler.install.roles import AUTOSCALER, POOLS_NAMESPACE
-from homelab_simulation.demo.pool import CREDENTIALS_SECRET
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -60,8 +60,12 @@ class Lab:
         command = [*COMMAND[:-1], "doctor", "--no-probe", "--output=json", f"--kubeconfig={self.cluster.kubeconfig}"]
         return json.loads(subprocess.run(command, capture_output=True, text=True, check=False).stdout)
 
-    def init_in_terminal(self, *dialogue):
-        return run_in_terminal(self._command, dialogue, cwd=self.folder)
+    def init_in_terminal(self, *dialogue, flags=()):
+        return run_in_terminal([*self._command, *flags], dialogue, cwd=self.folder)
+
+    def talosconfig(self, role):
+        (self.folder / role).write_text(TalosMachine(self.folder, role=role).talosconfig())
+        return role
 
     def slots_in_file(self):
         bodies = yaml.safe_load_all(self.file.read_text())
@@ -132,13 +136,10 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
 @pytest.mark.exhaustive
 def test_only_machines_that_pass_the_offered_power_test_stop_waiting(lab):
     nodes = first, second, declined = [lab.machine(number) for number in range(3)]
-    flags = [
-        "--power=redfish",
-        f"--set=redfish.address={lab.bmc_url}",
-        f"--set=redfish.secretName={CREDENTIALS_SECRET}",
-    ]
+    flags = ["--power=redfish", f"--set=redfish.address={lab.bmc_url}", "--set=redfish.username=admin"]
+    flags += ["--secret-file=redfish.password=-", "--autoscaling=none"]
     flags += [f"--set={node}:redfish.system={node}" for node in nodes]
-    assert "from Git or with kubectl do not wait" in lab.init(*nodes, *flags, "--autoscaling=none").stdout
+    assert "from Git or with kubectl do not wait" in lab.init(*nodes, *flags, stdin="s3cret").stdout
     select, decline = ("Which nodes", " ".join(nodes)), (f"Test {declined} now", "")
 
     lab.init_in_terminal(select, ("Apply", ""), (f"Test {first} now", "y"), (f"Test {second} now", "y"), decline)
@@ -236,7 +237,8 @@ def variant_flags(lab, number, method, settings, keys):
     (lab.folder / "value").write_text("s3cret")
     values = settings.replace("NODE", node).replace("NUMBER", f"{number:02}").split()
     flags = [f"--power={node}:{method}", *(f"--set={node}:{text.replace('_', ' ')}" for text in values)]
-    return flags + [f"--secret-file={node}:{key}=value" for key in keys.split()]
+    file = lab.talosconfig("os:operator") if "talos" in method else "value"
+    return flags + [f"--secret-file={node}:{key}={file}" for key in keys.split()]
 
 
 def test_variants_cover_every_driver():
@@ -323,6 +325,46 @@ def test_terminal_dialogue_asks_for_the_requests_of_http(lab):
     power = lab.slots_in_file()[node]["power"]
     assert power["startup"] == power["shutdown"]
     assert (power["shutdown"]["http"]["toggle"], power["shutdown"]["http"]["status"]["onValues"]) == (True, ["ON"])
+
+
+@pytest.mark.slow
+def test_wrong_answer_is_rejected_at_once_and_earlier_answers_are_kept(lab):
+    node = lab.machine("m")
+    wrong_files = ["typo", "~typo/config", "/dev/null", lab.talosconfig("os:reader"), lab.talosconfig("os:admin")]
+
+    screen = lab.init_in_terminal(
+        *(("wakeOnLan.mac", mac) for mac in ("52:54:00:12:34:zz", "52:54:00:12:34:567", " ", "52:54:00:12:35:01")),
+        *(("File with", file) for file in wrong_files),
+        ("Store it anyway", ""),
+        ("File with", lab.talosconfig("os:operator")),
+        flags=[
+            node,
+            "--power=wol+talos",
+            "--set=talos.node=t.invalid",
+            "--autoscaling=none",
+            "--no-apply",
+            "--timeout=0",
+        ],
+    )
+
+    assert screen.count("has the role os:admin") == 1
+    assert lab.slots_in_file()[node]["power"]["startup"]["wakeOnLan"]["mac"] == "52:54:00:12:35:01"
+    secret = lab.cluster.client.get(Secret, f"{node}-talos", POOLS_NAMESPACE)
+    assert secret.decode_entry("talosconfig") == (lab.folder / "os:operator").read_bytes()
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("command", [None, "systemctl suspend", "sudo -n systemctl suspend"])
+def test_suspend_gets_the_field_the_sudo_rule_and_the_unit(lab, command):
+    flags = [*variant_flags(lab, 90, *VARIANTS[0]), "--autoscaling=none", "--no-apply"]
+    if command:
+        flags.append(f"--set=ssh.command={command}")
+    first = lab.init(*flags).stdout if command else lab.init_in_terminal(("Suspend", "y"), ("Press", ""), flags=flags)
+
+    power = lab.slots_in_file()[f"{lab.pool}-90"]["power"]
+    assert (power.get("sleep"), power["shutdown"]["ssh"]["command"]) == ("restart", "sudo -n systemctl suspend")
+    for output in (first, lab.init(*flags).stdout):
+        assert re.search(r"(?s)NOPASSWD: [^\n]* suspend.*enable kubelet-after-sleep", output)
 
 
 def plug_flags(address):
@@ -428,6 +470,8 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
         ("--power=plug --set=plug.kind=other --set=plug.address=a --set=plug.cutRunning=1", "plug.kind must"),
         ("--power=plug --set=plug.kind=shelly --set=plug.address=a --set=plug.cutRunning=1 --set=plug.a=1", "plug.a "),
         ("--power=wakeOnLan+ssh", "wakeOnLan.mac=VALUE"),
+        ("--power=wakeOnLan+ssh --set=wakeOnLan.mac=52:54", "is not a MAC address"),
+        ("--power=ipmi --file=missing/pool.yaml", "cannot write missing/pool.yaml"),
     ],
 )
 def test_invalid_input_names_the_fix_and_leaves_nothing_behind(lab, flags, message):

@@ -1,9 +1,10 @@
 """How `init` reads the values that a user types."""
 
+import io
 from types import SimpleNamespace
 
-from homelab_autoscaler.cli.init.answers import convert
-from homelab_autoscaler.cli.init.settings import DeviceForm
+from homelab_autoscaler.cli.init.answers import Terminal, convert
+from homelab_autoscaler.cli.init.settings import DeviceForm, Session
 
 
 def test_state_values_stay_text_without_quotes():
@@ -11,13 +12,13 @@ def test_state_values_stay_text_without_quotes():
     assert (status["onValues"], status["offValues"]) == (["ON", "1"], ["OFF", "false"])
 
 
-def test_invalid_answer_repeats_only_its_question():
-    answers, printed = iter(["pdu", "PoE", "poe", "2", "three", "3", ""]), []
-    terminal = SimpleNamespace(is_interactive=True, print=printed.append, ask=lambda *_: next(answers))
+def test_invalid_answer_repeats_only_its_question(monkeypatch, capsys):
+    monkeypatch.setattr("sys.stdin", io.StringIO("pdu\nPoE\npoe\n2\nthree\n3\n\n"))
+    installation = SimpleNamespace(validate_setting=lambda *_: None)
     flags = SimpleNamespace(settings=lambda *_: {"cutRunning": True})
-    session = SimpleNamespace(terminal=terminal, flags=flags, credentials=SimpleNamespace(collect=lambda *_: True))
+    session = Session(installation, flags, Terminal(is_interactive=True), SimpleNamespace(collect=lambda *_: True))
 
     settings = DeviceForm(session, SimpleNamespace(name="pi"), None, "snmp", "startup").fill("pi", "pool")
 
     assert (settings["profile"], settings["group"], settings["outlet"]) == ("poe", 2, 3)
-    assert any("must be one of apc" in line for line in printed)
+    assert "must be one of apc" in capsys.readouterr().out
