@@ -134,6 +134,7 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.timeout(900)
 def test_only_machines_that_pass_the_offered_power_test_stop_waiting(lab):
     nodes = first, second, declined = [lab.machine(number) for number in range(3)]
     flags = ["--power=redfish", f"--set=redfish.address={lab.bmc_url}", "--set=redfish.username=admin"]
