@@ -124,7 +124,7 @@ class Installation:
         try:
             self.client.create_json(Node, {"metadata": {"name": "check"}, "spec": spec}, self.namespace, dry_run=True)
         except ApiError as error:  # `validate` reports all other errors later.
-            for cause in error.causes():
+            for cause in reversed(error.causes()):  # CEL rules come last, and their messages include the fix.
                 path = cause.field.removeprefix(f"spec.power.{operation}.")
                 if f"{path}.".startswith((f"{driver}.{name}.", f"{driver}.{name}[")):
                     problem = cause.message.removeprefix('Invalid value: "string": ')
