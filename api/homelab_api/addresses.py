@@ -38,7 +38,7 @@ def host_fix(host: str) -> str:
     if ":" not in host and not re.fullmatch(r"[0-9.]+", host):
         return "" if _HOST_NAME.fullmatch(host) else _HOST_FIX
     try:
-        address = ip_address(host if ":" in host else socket.inet_aton(host))  # The resolver also accepts 10.21.
+        address = ip_address(host if ":" in host else socket.inet_aton(host))  # "10.21" is short for 10.0.0.21.
     except ValueError:
         return f"{_HOST_FIX}, without brackets or port"
     except OSError:

@@ -209,7 +209,7 @@ class PowerCycleRunner:
         """Wait until the claim is ready, and return the steps of the boot with their times."""
         self._print(f"Powering on {self._slot.name} (claim {claim.name}).")
         if awaits_power_test(claim):
-            self._print("If it stays off, press Ctrl-C before you press its power button. Otherwise the test passes.")
+            self._print("If it stays off, press Ctrl-C before you press its power button, or the test passes wrongly.")
 
         def poll_ready() -> list[PowerCycleStep]:
             slot_state = self._read_slot_state()

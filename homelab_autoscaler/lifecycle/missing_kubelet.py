@@ -54,10 +54,10 @@ def is_reported(slot: Node) -> bool:
 
 
 def must_keep_relay_on(snapshot: SlotSnapshot) -> bool:
-    """Return whether a relay that the startup finds on may supply a system that the owner has suspended.
+    """Return whether the startup must not power-cycle a relay, because the owner may have suspended the machine.
 
-    A meter cannot tell sleep from off. The exception is a slot whose own shutdown leaves the relay on, because it
-    needs a power cycle for every startup.
+    A meter cannot tell sleep from off. A slot whose own shutdown leaves the relay on needs that power cycle for every
+    startup, so it is protected only while it reports a missing kubelet.
     """
     power = snapshot.slot.spec.power
     if power is None or not snapshot.is_reclaimable:

@@ -34,10 +34,10 @@ _RECORDS: Final = (MovedPods, PendingShutdown, PowerOnRecord, ProbeRecord, Shutd
 
 
 def rewind_times(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
-    """Set the future times of past events to now. Return whether anything was written.
+    """Reset the timestamps from a clock that was ahead to now. Return whether anything was written.
 
-    After a crash, the remaining objects get a later time. The order of the writes therefore keeps a claim's end after
-    the power-on, and `status.lastClaim` after the older claims.
+    The slot's records come first, then the claims, then `status.lastClaim`. A retry after a crash writes later
+    timestamps, so this order keeps the events in sequence.
     """
     slot, last, now = snapshot.slot, snapshot.slot.status.last_claim, snapshot.now.replace(microsecond=0)
     annotations: dict[str, str] = {}

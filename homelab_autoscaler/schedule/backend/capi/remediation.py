@@ -18,7 +18,7 @@ _FORGET_AFTER: Final = timedelta(hours=12)
 
 
 def needs_remediation(machine: Unstructured) -> bool:
-    """Return whether the Machine's owner has to replace it. OwnerRemediated stays False when a Machine recovers."""
+    """Return whether the operator must replace the Machine. OwnerRemediated stays False even after a recovery."""
     statuses = {name: entry.get("status") for name, entry in conditions_by_type(machine).items()}
     return statuses.get("OwnerRemediated") == "False" and statuses.get("HealthCheckSucceeded") != "True"
 
