@@ -22,7 +22,7 @@ def test_invariant_checks_detect_misbehaving_manager():
         scenarios.kill_switch_set(cluster)
         cluster.kill_operator()
         cluster._create_as_admin(kinds.bootstrap, {"metadata": {"name": "web"}})
-        cluster.run(70)
+        cluster.run(90)
         cluster.client.patch(ScheduledMachine, "web", "lab", MergePatch({"metadata": {"finalizers": None}}))
         scenarios.deleted(cluster)
 

@@ -9,7 +9,9 @@ from homelab_api import names
 CAPI_RESOURCES = ("simulatedbootstraps", "simulatedchassis", "machines")
 GRACE_SECONDS = 20
 DRAIN_SECONDS = 20
-_MAX_OVERRUN = timedelta(seconds=GRACE_SECONDS + DRAIN_SECONDS + 20)
+_DRAIN_RETRY_SECONDS = 20
+"""Cluster API notices that an evicted pod is gone only when it retries the drain."""
+_MAX_OVERRUN = timedelta(seconds=GRACE_SECONDS + DRAIN_SECONDS + _DRAIN_RETRY_SECONDS + 20)
 """How long objects may outlast the window. Allows for a manager restart and for stopping the machine."""
 
 

@@ -14,7 +14,6 @@ from harness.schedule_provider import NOT_READY, REPLACE_INLINE, ThirdPartyProvi
 from virtual.cluster import run_sync
 
 from capi.monitor import DRAIN_SECONDS, GRACE_SECONDS
-from homelab_api.core import Pod
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_autoscaler.runtime import NotFoundError
 
@@ -208,7 +207,6 @@ def reclaimed_and_enabled_with_provider(cluster):
 def deleted(cluster):
     with suppress(NotFoundError):  # Its PodDisruptionBudget would keep the machine.
         cluster.node_client.delete(PodDisruptionBudget, "never", "lab")
-        cluster.node_client.delete(Pod, "work", "lab")  # Cluster API retries an eviction only every 20 seconds.
     cluster.client.delete(ScheduledMachine, "web", "lab")
     cluster.wait(
         "everything is deleted", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config()
