@@ -2,12 +2,14 @@
 
 import orjson
 import pytest
+from capi.backend_harness import capi_cluster_body
 from capi.cluster import CapiCluster
+from capi.workload import WorkloadCapiCluster
 from harness.pool import PodDisruptionBudget
 from virtual.cluster import run_sync
 
 from homelab_api.core import Pod, VolumeAttachment
-from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, ScheduledMachine
 from homelab_autoscaler.doctor import pool as checks
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.runtime import MergePatch
@@ -72,7 +74,7 @@ def create_protected_pod(cluster):
 
 def attach_volume(cluster):
     spec = {"attacher": "csi.example.com", "nodeName": "web", "source": {"persistentVolumeName": "data"}}
-    cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "data"}, "spec": spec}, None)
+    cluster.node_client.create_json(VolumeAttachment, {"metadata": {"name": "data"}, "spec": spec}, None)
 
 
 def error(code, reason, message=""):
@@ -121,7 +123,76 @@ def test_operator_keeps_the_machine_while_it_may_not_list_volumes(cluster):
     edit(cluster, enabled=False)
     cluster.run(30)
     assert is_kept(cluster, cluster.kinds.chassis)
-    assert "VolumeAttachments" in status(cluster).message
+    assert "config/workload-cluster" in status(cluster).message
+
+
+def delete_and_abandon(cluster):
+    scheduled = cluster.scheduled_machine("web")
+    cluster.annotate(scheduled, {ANNOTATION_ABANDON: scheduled.uid})
+    cluster.client.delete(ScheduledMachine, "web", "lab")
+    cluster.until("abandoned", lambda: cluster.scheduled_machine("web") is None, within=10)
+
+
+@pytest.mark.matrix
+@both_drains
+def test_machine_of_an_abandoned_schedule_keeps_its_pods_and_can_be_deleted(cluster, keep_nodes):
+    cluster.start_machine(keep_nodes=keep_nodes)
+    create_protected_pod(cluster)
+    edit(cluster, enabled=False, gracefulShutdownTimeout="1h")
+    cluster.run(5)
+    delete_and_abandon(cluster)
+    cluster.run(30)
+    assert is_kept(cluster, cluster.kinds.chassis)
+    cluster.client.delete(Pod, "work", "lab")
+    run_sync(cluster.plane.server.local().delete(resources.path(cluster.kinds.machine, "lab", "web")))
+    wait_until_removed(cluster)
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("seconds", [10, 630])
+def test_cluster_api_finishes_a_deletion_that_was_abandoned_before_its_drain(cluster, seconds):
+    cluster.start_machine(machineTemplate={"annotations": {HOOK: ""}})
+    edit(cluster, enabled=False)
+    cluster.run(seconds)
+    delete_and_abandon(cluster)
+    patch(cluster, cluster.kinds.machine, {"metadata": {"annotations": {HOOK: None}}})
+    wait_until_removed(cluster)
+
+
+@pytest.mark.slow
+def test_abandon_keeps_the_hook_if_cluster_api_skipped_the_drain_despite_a_control_plane(cluster):
+    cluster.start_machine(keep_nodes=True)
+    create_protected_pod(cluster)
+    edit(cluster, enabled=False)
+    cluster.run(30)
+    patch(cluster, cluster.kinds.cluster, {"spec": capi_cluster_body(cluster.kinds)["spec"] | {"paused": True}}, "home")
+    delete_and_abandon(cluster)
+    assert any(key.startswith("pre-terminate") for key in metadata(cluster, cluster.kinds.machine)["annotations"])
+
+
+@pytest.mark.slow
+def test_denied_cordon_keeps_the_machine_only_while_it_has_pods(cluster):
+    cluster.start_machine(keep_nodes=True, nodeDrainTimeout="10s")
+    cluster.create_pod("work", "web")
+    cluster.intercept_requests(
+        lambda method, target: error(403, "Forbidden") if method == "PATCH" and "/v1/nodes/" in target else None
+    )
+    edit(cluster, enabled=False)
+    cluster.run(30)
+    assert pods(cluster) == ["work"]
+    assert "cordon failed" in status(cluster).message
+    cluster.client.delete(Pod, "work", "lab")
+    wait_until_removed(cluster)
+
+
+@pytest.mark.exhaustive
+def test_deletion_that_cluster_api_ignores_is_stuck_and_not_draining(cluster):
+    cluster.start_machine()
+    pause(cluster)  # A pause that the operator cannot see looks like a stopped controller.
+    cluster.intercept_requests(lambda _, target: error(403, "Forbidden") if "/clusters/" in target else None)
+    edit(cluster, enabled=False)
+    cluster.run(630)
+    assert doctor(cluster) == [("FAIL", "DeletionStuck")]
 
 
 @pytest.mark.requirement("SCHEDULE-48")
@@ -191,6 +262,20 @@ def test_blocked_drain_of_a_manually_deleted_machine_writes_nothing_until_its_ti
     assert cluster.operator.client.transport.writes[before:] == []
     cluster.run(60)
     assert "DrainTimedOut" in cluster.reasons("web")
+
+
+@pytest.mark.exhaustive
+@both_drains
+def test_machine_in_a_workload_cluster_waits_for_its_volume(keep_nodes):
+    with WorkloadCapiCluster() as cluster:
+        cluster.start()
+        cluster.start_machine(keep_nodes=keep_nodes)
+        attach_volume(cluster)
+        edit(cluster, enabled=False)
+        cluster.run(30)
+        assert is_kept(cluster, cluster.kinds.chassis)
+        cluster.node_client.delete(VolumeAttachment, "data")
+        wait_until_removed(cluster)
 
 
 def mark_for_remediation(cluster, health="False"):

@@ -28,6 +28,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1beta1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
+from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause
 from homelab_autoscaler.schedule.backend.capi.drain import advance_drain
@@ -44,6 +45,7 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
     pre_drain_hooks,
     status_summary,
 )
+from homelab_autoscaler.schedule.grace import drain_timeout
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -100,6 +102,13 @@ def _is_forced(scheduled_machine: ScheduledMachine, removal: RemovalRequest) -> 
     return removal.cause is RemovalCause.KILL_SWITCH or scheduled_machine.spec.kill_switch
 
 
+def _needs_own_drain(objects: CapiObjects) -> bool:
+    """Return whether Cluster API has skipped its drain, or is likely to skip it."""
+    if objects.machine is not None and is_at_pre_terminate_hook(objects.machine):
+        return not has_started_drain(objects.machine)
+    return objects.cluster is None or not objects.cluster.spec.get("controlPlaneRef")
+
+
 def _deleting_parts(objects: CapiObjects) -> list[Unstructured]:
     return [obj for _, obj in objects.owned if obj.deleting and obj is not objects.machine]
 
@@ -147,6 +156,9 @@ class MachineDeleter:
         Raises:
             ApiError: A request failed with a transient error.
         """
+        if is_abandoned(scheduled_machine) and objects.machine is not None and not _needs_own_drain(objects):
+            with _best_effort("cannot remove the hook of an abandoned Machine"):  # This is the last reconcile.
+                self._patch(objects.machine, {DRAIN_HOOK: None})
         if not objects.owned or (is_abandoned(scheduled_machine) and stuck_objects(objects, now)):
             return BackendResult(done=True)
         if reason := objects.location.protection_reason:
@@ -202,19 +214,28 @@ class MachineDeleter:
         if describe_pause(objects.cluster, capi_machine):
             return ""
         if not capi_machine.deleting:
+            adds_hook = objects.node is not None
+            if adds_hook and is_abandoned(scheduled_machine):  # No later reconcile drains the node or removes a hook.
+                if _needs_own_drain(objects):
+                    return ""
+                adds_hook = False
             # Undo a forced removal that was canceled before the deletion. A user's annotations have other values.
             current = capi_machine.metadata.annotations
             stale = {key: None for key, text in _SKIP_WAITS.items() if current.get(key) == text}
-            self._patch(capi_machine, {**stale, DRAIN_HOOK: names.FIELD_MANAGER if objects.node is not None else None})
+            self._patch(capi_machine, {**stale, DRAIN_HOOK: names.FIELD_MANAGER if adds_hook else None})
             self._delete(capi_machine)
             return ""
         if not is_at_pre_terminate_hook(capi_machine):
             infrastructure = objects.part(MachinePart.INFRASTRUCTURE)
             is_draining = objects.node_name and infrastructure is not None and not infrastructure.deleting
-            return status_summary(capi_machine) if is_draining else ""
+            is_noticed = capi_machine.status.get("phase") == "Deleting"  # Cluster API may be down.
+            return status_summary(capi_machine) if is_draining and is_noticed else ""
         pending = ""
         if objects.node is not None and DRAIN_HOOK in capi_machine.metadata.annotations:
             # Without a cordon, evicted pods could be rescheduled to the same node.
+            is_late = now >= (capi_machine.metadata.deletion_timestamp or now) + drain_timeout(scheduled_machine)
+            if cordon_error and is_late and is_node_empty(objects.location.cluster.client, objects.node.name):
+                cordon_error = ""
             pending = cordon_error or advance_drain(objects.location.cluster, capi_machine, objects.node, now)
         if not pending:
             self._patch(capi_machine, {DRAIN_HOOK: None})

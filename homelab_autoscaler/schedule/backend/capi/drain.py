@@ -36,7 +36,8 @@ def advance_drain(cluster: NodeCluster, machine: Unstructured, node: CoreNode, n
     try:
         attachments = cluster.client.list_bounded(VolumeAttachment, "").items
     except ApiError as error:
-        return f"cannot list VolumeAttachments: {error.message}"
+        fix = ". In a workload cluster, apply config/workload-cluster again" if error.refused else ""
+        return f"cannot list VolumeAttachments: {error.message}{fix}"
     attached = sorted(entry.volume for entry in attachments if entry.spec.node_name == node.name)
     volumes = VolumeReader(cluster.client).unused(node, attached)
     return f"waiting for volumes to detach: {join_first(volumes, _MAX_LISTED)}" if volumes else ""
