@@ -24,6 +24,8 @@ from homelab_autoscaler.slot.power_on_record import PowerOnState
 from homelab_autoscaler.slot.takeover import is_inherited_node
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
@@ -120,11 +122,22 @@ def recovering(inputs: GuardInput) -> Blocked | None:
         return None
     if resumed_at is not None:
         # The sources cannot ask during a freeze or while the operator is down.
-        until = timeout_start(snapshot, max(resumed_at, inputs.operator.started_at or resumed_at)) + CLAIM_WAIT
-        message = "the pool has resumed after a power cut, so the machine stays on for a minute in case it is requested"
+        start = max(resumed_at, inputs.operator.started_at or resumed_at, _boot_end(inputs, resumed_at))
+        until = timeout_start(snapshot, start) + CLAIM_WAIT
+        message = "the pool has resumed after a power cut, so the machine stays on briefly in case it is requested"
         return Blocked("PowerCut", message, until, effect=Effect.CANCEL) if snapshot.now < until else None
     message = "mains power is back, so the machine is not powered off before its pool resumes"
     return Blocked("PowerCut", message, effect=Effect.CANCEL)
+
+
+def _boot_end(inputs: GuardInput, resumed_at: datetime) -> datetime:
+    """Return when the node should be able to accept pods. Before that, no pod can request the machine."""
+    snapshot, ready = inputs.snapshot, inputs.snapshot.node_ready_condition
+    if snapshot.node is None or ready is None or ready.last_transition_time is None:
+        return resumed_at
+    timeout = timedelta(seconds=inputs.settings.registration_timeout(snapshot.slot.spec.startup_timeout))
+    remaining = timeout if snapshot.gate_blocker(snapshot.node) else timedelta()
+    return min(ready.last_transition_time + remaining, resumed_at + timeout)
 
 
 def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:

@@ -143,3 +143,17 @@ def test_pod_does_not_take_workstation_from_its_owner(cluster):
     create_pending_pod(cluster.client, "app")
     cluster.run(150)
     assert (ready_calls(cluster), cluster.power()) == ([], "up")
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize("taint_lasts", [150, 203, None])
+def test_shutdown_waits_for_node_that_is_still_starting_but_not_forever(cluster, taint_lasts):
+    taints = [{"key": "cni", "effect": "NoSchedule"}]
+    boot_for(cluster, "pod")
+    cluster.apply_group(nodeReadinessTaints=taints)
+    cluster.set_behaviour("m", startup_taints=taints, startup_taints_clear=taint_lasts)
+    cut_and_restore_power(cluster)
+    create_pending_pod(cluster.client, "app")
+    cluster.until("claimed or off", lambda: ready_calls(cluster) or cluster.power() == "off", within=600, step=5)
+    assert cluster.power() == ("up" if taint_lasts else "off")
