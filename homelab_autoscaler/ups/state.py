@@ -25,6 +25,8 @@ _CHARGE_STEP: Final = 5
 """On mains power, a smaller change of the charge is not worth a status write."""
 _DISCHARGED: Final = 50
 """Below this charge, a discharge on mains power is taken for a power cut, unless `shedBelowCharge` is set."""
+_REBOUND: Final = 10
+"""A charge that is estimated from the voltage rises when the load is shed. That must not end the power cut."""
 _CHARGED: Final = 95
 _STUCK_AFTER: Final = timedelta(minutes=30)
 """How long a charged UPS on mains power has to report a low battery before that flag counts as stuck."""
@@ -49,7 +51,7 @@ def next_status(
         if _is_resume_requested(group):
             return _enter(status, UpsState.UNKNOWN, now)
         return _enter(status, UpsState.SHEDDING, now) if _has_passed(sheds_at(spec, status), now) else status
-    result = replace(result, on_battery=_is_on_battery(spec, result))
+    result = replace(result, on_battery=_is_on_battery(spec, status.state, result))
     # The battery may have run out while the operator was down. The pool then has to recover as if it had been shed.
     if _has_passed(sheds_at(spec, status), now) or (has_lost_machine and not result.on_battery):
         status = _enter(status, UpsState.SHEDDING, now)
@@ -103,7 +105,7 @@ def _state_for(spec: Ups, previous: UpsState, reading: Reading) -> UpsState:
     return UpsState.SHEDDING if was_shed or is_low else UpsState.ON_BATTERY
 
 
-def _is_on_battery(spec: Ups, reading: Reading) -> bool:
+def _is_on_battery(spec: Ups, previous: UpsState, reading: Reading) -> bool:
     """Return whether mains power has failed. `OL DISCHRG` is ambiguous, so the charge decides.
 
     See https://github.com/networkupstools/nut/pull/811 and https://github.com/networkupstools/nut/issues/1970.
@@ -111,6 +113,8 @@ def _is_on_battery(spec: Ups, reading: Reading) -> bool:
     threshold = spec.shed_below_charge or _DISCHARGED
     if reading.low_battery:  # The UPS may turn off before it reaches a very low `shedBelowCharge`.
         threshold = max(threshold, _DISCHARGED)
+    if previous in {UpsState.ON_BATTERY, UpsState.SHEDDING}:
+        threshold = max(threshold, min(threshold + _REBOUND, _CHARGED))
     return reading.on_battery or (reading.discharging and _is_below(reading.charge, threshold))
 
 

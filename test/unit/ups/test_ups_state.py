@@ -38,6 +38,11 @@ TIMELINES = {
         (901, Reading(discharging=True, charge=39), "Shedding"),
         (902, Reading(charge=8), "Recovering"),
     ],
+    "charge rebounds in a discharge": [
+        (0, Reading(discharging=True, charge=39), "Shedding"),
+        (60, Reading(discharging=True, charge=49), "Shedding"),
+        (900, Reading(discharging=True, charge=50), "Recovering"),
+    ],
     "low battery in a discharge": [(0, Reading(discharging=True, low_battery=True, charge=45), "Shedding")],
     "stuck low battery": [
         SHED,
