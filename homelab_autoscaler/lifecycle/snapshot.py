@@ -202,7 +202,7 @@ class SlotSnapshot(SlotObjects):
         if until is None or ended is None or self.shutdown_record.in_progress or self.unfinished_jobs():
             return None
         ready_at = ready.last_transition_time if ready and self.power is PowerState.ON else None
-        booted_at = _latest(ready_at, *(claim.status.power_requested_at for claim in self.claims))
+        booted_at = _latest(self._unless_in_future(ready_at), *(c.status.power_requested_at for c in self.claims))
         is_due = matching_rule(self.decision_input()).operation is Operation.SHUTDOWN_NODE
         return until if is_due and booted_at is not None and booted_at > ended else None
 

@@ -57,6 +57,8 @@ def test_maintenance_wake_ends_after_its_duration_and_the_next_is_recorded(clust
     correct_clock(cluster, restart=restart)
     cluster.run(110)
     assert cluster.commands() == ["on"]
+    cluster.until("powered off", lambda: cluster.power() == "off", within=150)
+    assert cluster.slot().status.display_status == "PoweringOff"
     wait_until_off(cluster, 150)
     cluster.time.set(START + timedelta(days=15))
     cluster.restart()
