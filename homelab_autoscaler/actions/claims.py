@@ -34,6 +34,7 @@ from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import why_claim_rejected
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
+from homelab_autoscaler.views.slot_summary import power_off_caveat
 from homelab_autoscaler.views.times import format_time_span
 
 if TYPE_CHECKING:
@@ -229,13 +230,13 @@ def release(actor: Actor, target: NodeClaim | Node, *, force: bool = False, manu
     if slot and shed and (shed.call is MANUAL.call or not manual_only) and forget_shed_claim(actor, slot):
         outcome.messages.append(f"the claim of {slot.name} will not be restored after the power cut")
     if isinstance(target, NodeClaim):
-        _release_claim(actor, target, outcome, force=force)
+        _release_claim(actor, target, slot, outcome, force=force)
     else:
         claims = list_claims_for_slots(client, target.namespace, {target.name})
         claims = [candidate for candidate in claims if source_of(candidate) is MANUAL or not manual_only]
         if active := [candidate for candidate in claims if candidate.active and not is_discard_request(candidate)]:
             released = min(active, key=lambda candidate: (candidate.deleting, candidate.name))
-            _release_claim(actor, released, outcome, force=force)
+            _release_claim(actor, released, slot, outcome, force=force)
         elif force and _force_unclaimed_drain(client, target, claims):
             outcome.messages.append(f"{target.name} will be powered off; pods that cannot be evicted are deleted")
     if not outcome.messages:
@@ -262,15 +263,16 @@ def delete_renewable_claim(client: Client, slot: Node) -> NodeClaim | None:
     return failed
 
 
-def _release_claim(actor: Actor, released: NodeClaim, outcome: Outcome, *, force: bool) -> None:
+def _release_claim(actor: Actor, released: NodeClaim, slot: Node | None, outcome: Outcome, *, force: bool) -> None:
     subject, slot_name = f'nodeclaim "{released.name}"', released.slot_name
     if released.deleting:
         outcome.messages.append(f"{subject} is already released; {slot_name} is shutting down")
         outcome.summary = f"{slot_name} is already released and is shutting down"
     else:
         ClaimFactory(actor.client, actor.clock, actor.settings).release(released, Reason.DELETED_BY_HAND)
-        outcome.messages.append(f"{subject} released; {slot_name} will be drained and powered off")
-        outcome.summary = f"{slot_name} is released, and will be drained and powered off"
+        result = f"will be drained and powered off{power_off_caveat(slot) if slot else ''}"
+        outcome.messages.append(f"{subject} released; {slot_name} {result}")
+        outcome.summary = f"{slot_name} is released, and {result}"
     if not force:
         return
     # Request force only after the release. In the other order, an interrupted action would leave the request on an

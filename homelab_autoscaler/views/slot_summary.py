@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import (
@@ -34,6 +34,7 @@ from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.shed_claim import ShedClaim
 from homelab_autoscaler.util.time_zones import format_in_zone
 from homelab_autoscaler.views.demand import backoff_ends, idle_report
@@ -255,6 +256,14 @@ def _not_ready_reason(machine: MachineObjects) -> str:
         return "waiting for the node to join the cluster"
     readiness_taints = machine.group.spec.node_readiness_taints if machine.group else ()
     return unusable_reason(machine.node, readiness_taints) or "the node can accept pods; finishing the startup"
+
+
+def power_off_caveat(slot: Node) -> str:
+    """Return the words to append to a message that announces a power-off, or "" if the machine will get one."""
+    record = PowerOnRecord.read(slot)
+    has_owner = record is not None and (record.had_owner or record.state is PowerOnState.BY_OWNER)
+    may_be_missing = slot.status.display_status in {DisplayStatus.BOOTING, DisplayStatus.NOT_READY}
+    return " only if its kubelet is running, because it has an owner" if has_owner and may_be_missing else ""
 
 
 def _describe_request(machine: MachineObjects) -> str:

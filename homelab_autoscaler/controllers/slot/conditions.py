@@ -12,7 +12,7 @@ from homelab_api import names
 from homelab_api.conditions import find_condition, new_condition
 from homelab_api.meta import format_time
 from homelab_api.partial import UNREADABLE_FIX
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1 import ClaimPhase, SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.energy.accounting import power_unknown_since
@@ -159,6 +159,8 @@ def exhausted_condition(snapshot: SlotSnapshot, settings: Settings) -> Condition
     last_claim = snapshot.slot.status.last_claim
     if last_claim is None or not is_exhausted(last_claim, snapshot.now, settings):
         return None
+    if any(claim.phase is ClaimPhase.READY for claim in snapshot.claims):
+        return None  # The count is reset only when this claim ends.
     until = exhausted_until(last_claim, settings)
     retry_hint = f"The slot is available again at {format_time(until)}. " if until else ""
     return new_condition(

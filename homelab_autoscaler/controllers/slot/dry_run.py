@@ -21,7 +21,7 @@ from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.power_on import with_uncached_evidence
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
-from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle import events, missing_kubelet, power_on
 from homelab_autoscaler.lifecycle.guards.base import Alternative, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards.table import all_blockers
 from homelab_autoscaler.lifecycle.intent import IntentInput
@@ -248,7 +248,8 @@ class _Prediction:
                 ):
                     self._note_delay("its schedule requests it, but cannot claim it yet", None)
                 return
-            if blocked.effect is Effect.CANCEL:
+            is_final = blocked.reason == missing_kubelet.REASON and missing_kubelet.is_overdue(snapshot, deps.settings)
+            if is_final or blocked.effect is Effect.CANCEL:
                 self._actions.append(f"leave machine {name} unchanged: {blocked.message}")
                 return
             self._note_delay(blocked.message, blocked.until)

@@ -58,6 +58,7 @@ from homelab_autoscaler.views.explain.expiry import describe_expiry
 from homelab_autoscaler.views.explain.features import describe_requesters, pool_conditions, pool_deadlines, pool_outlook
 from homelab_autoscaler.views.maintenance import maintenance_report
 from homelab_autoscaler.views.models import Action, Deadline, Explanation
+from homelab_autoscaler.views.slot_summary import power_off_caveat
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 from homelab_autoscaler.views.text import CommandBuilder, condition_lines, sentence
 
@@ -364,7 +365,8 @@ def _claim_actions(
     if snapshot.keep_off:
         yield commands.suggest("Allow claims again", "keep-off", slot.name, "--undo")
     elif claim is not None and claim.wants_machine:
-        yield commands.suggest("Release the claim, which drains and powers off the machine", "unclaim", slot.name)
+        release = f"Release the claim, which drains and powers off the machine{power_off_caveat(slot)}"
+        yield commands.suggest(release, "unclaim", slot.name)
         if stored_need(claim):
             yield commands.suggest("Power it off, and let no pod wake it again", "keep-off", slot.name)
     elif ShedClaim.read(slot):

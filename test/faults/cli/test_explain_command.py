@@ -291,3 +291,10 @@ def test_machine_that_is_off_and_not_offered_because_of_a_cordon_shows_the_fix(c
     (row,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
     assert "kubectl uncordon node-m" in row.reason
     assert "kubectl uncordon node-m" in explain("m")
+
+
+def test_unclaim_is_not_offered_as_power_off_for_owners_machine_without_kubelet(cluster, explain):
+    cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["steam"]}}))
+    cluster.create_claim()
+    cluster.run(5)
+    assert "powers off the machine only if its kubelet is running" in explain("m")

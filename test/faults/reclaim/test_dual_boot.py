@@ -1,5 +1,6 @@
 """A machine that has an owner is not powered off while its kubelet is missing. It may run another operating system."""
 
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -12,6 +13,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.actions import claims
+from homelab_autoscaler.actions.base import Actor
 from homelab_autoscaler.power.request import PowerRequest
 from homelab_autoscaler.runtime import MergePatch
 
@@ -165,6 +168,30 @@ def test_report_ends_after_owner_has_shut_down_other_system(cluster, resolution)
     cluster.run(180)
     assert not is_reported(cluster)
     assert (cluster.power(), cluster.slot().status.display_status) == ("off", "Off")
+
+
+@pytest.mark.slow
+def test_unclaim_and_dry_run_announce_no_power_off_while_kubelet_is_missing(cluster):
+    cluster.add_machine(slot=OWNED, boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.assembly = replace(cluster.assembly, dry_run=True)
+    cluster.restart()
+    reboot(cluster, with_kubelet=False)
+    cluster.run(60)
+    (message,) = claims.release(Actor(cluster.client, cluster.clock), claim).messages
+    cluster.run(20)
+    assert "only if its kubelet is running" in message
+    assert cluster.condition(cluster.slot(), "Waiting").message.startswith("would leave machine m unchanged")
+
+
+@pytest.mark.exhaustive
+def test_failed_boots_are_no_longer_reported_once_the_machine_is_ready(cluster):
+    cluster.add_machine(slot=OWNED, boot_seconds=3, on=True, never_boots=True)
+    cluster.apply_schedule(schedule=ALL_DAY)
+    cluster.until("exhausted", lambda: cluster.condition(cluster.slot(), "Exhausted"), step=30)
+    reboot(cluster, with_kubelet=True)
+    cluster.until("ready", lambda: cluster.slot().status.display_status == "Ready", within=300, step=10)
+    assert not cluster.condition(cluster.slot(), "Exhausted")
 
 
 PLUG = {"plug": {"kind": "tasmota", "address": "http://plug", "idleBelowWatts": 10}}
