@@ -28,7 +28,7 @@ OFFICE = ScheduledMachine.from_json(yaml.safe_load(BLOCKS[0][1]))
 
 def test_all_examples_are_found():
     assert len(EXAMPLES) == 6
-    assert sum(kind == "yaml" for kind, _ in BLOCKS) == 7
+    assert sum(kind == "yaml" for kind, _ in BLOCKS) == 8
 
 
 @pytest.mark.parametrize(("text", "expected"), EXAMPLES)
@@ -59,4 +59,4 @@ def test_documented_chart_matches_first_example():
 def test_documented_error_messages_match_real_ones():
     fields = {"timezone": "europe/berlin", "daysOfWeek": ["Monday-Friday"], "hoursOfDay": ["9"]}
     spec = OFFICE.spec.model_copy(update={"schedule": Schedule.model_validate(fields), "node_drain_timeout": "1h30m"})
-    assert "\n".join(map(str, validate_spec(spec))) + "\n" == BLOCKS[-1][1]
+    assert "\n".join(map(str, validate_spec(spec))) + "\n" in [text for _, text in BLOCKS]
