@@ -157,7 +157,7 @@ SCENARIOS ?= cluster and not kubelet and not exhaustive
 # If this is not empty, the chart and security suites leave out their slower tests.
 SAMPLE := $(CI)
 
-TOOLS := servers real-server chosen-server helm chromium
+TOOLS := servers real-server chosen-server helm chromium prometheus
 
 # Run the targets in CHECKS, four at a time. List the longest first. make postpones a target that has a phony
 # prerequisite, so the tools are installed first and then marked as up to date.
@@ -229,11 +229,15 @@ chromium: $(TEST_ENV) $(INSTALLED)-browser
 test-web-ui: chromium
 	@$(BIN)/python -m pytest -m browser test/web
 
-# Test the metrics, dashboard and alerts (installs Prometheus and Alertmanager).
-.PHONY: test-monitoring
-test-monitoring: $(TEST_ENV)
+# These packages replace /etc/passwd, which would detach the copy that a running SSH test has mounted over it.
+.PHONY: prometheus
+prometheus: $(TEST_ENV)
 	@{ command -v prometheus && command -v promtool; } >/dev/null || $(call apt,prometheus)
 	@command -v prometheus-alertmanager >/dev/null || $(call apt,prometheus-alertmanager)
+
+# Test the metrics, dashboard and alerts (installs Prometheus and Alertmanager).
+.PHONY: test-monitoring
+test-monitoring: prometheus
 	@$(BIN)/python -m pytest -m monitoring test/monitoring
 
 # A real API server rejects a CRD whose validation rules are too expensive, but the sandbox does not estimate their
