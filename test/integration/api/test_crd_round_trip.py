@@ -187,7 +187,14 @@ FULL_OBJECTS = [
         ),
         status=GroupStatus(
             wake_on_demand={"namespaces": ["default"], "priorityCutoff": -10, "unservedPods": 1},
-            ups={"state": "OnBattery", "since": TIMESTAMP, "charge": 80, "unreachableSince": TIMESTAMP},
+            ups={
+                "state": "OnBattery",
+                "since": TIMESTAMP,
+                "charge": 80,
+                "unreachableSince": TIMESTAMP,
+                "resumedAt": TIMESTAMP,
+                "lowWhileChargedSince": TIMESTAMP,
+            },
             manager_outages=[{"from": TIMESTAMP, "until": TIMESTAMP}],
             slots=3,
             on=1,
