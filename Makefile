@@ -84,15 +84,21 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 faults: $(TEST_ENV) ## Run the scenarios with crashes, API errors and races (ARGS=--help for the options)
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python -m harness.faults.campaign $(ARGS)
 
+RUN_OFFLINE = $(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python
+
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
 	@# Without apt, only the scenarios for the UPS and Home Assistant fail.
 	-@test -x /lib/nut/upsd -a -x /usr/sbin/mosquitto || $(call apt,mosquitto nut-server)
 ifeq ($(OFFLINE),1)
-	@$(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python $(ARGS)
+	@$(RUN_OFFLINE) $(ARGS)
 else
 	@$(BIN)/python hack/kind/run.py $(ENGINE:%=--engine=%) $(ARGS)
 endif
+
+.PHONY: e2e-vm
+e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend"; needs root and micromamba)
+	@$(RUN_OFFLINE) --vm $(ARGS)
 
 # mypy reads the type annotations of the libraries that the operator and the examples import.
 .PHONY: lint

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import guest
 from registry import published_release
 
 HERE = Path(__file__).resolve().parent
@@ -80,9 +81,11 @@ def install_tools() -> None:
         run("micromamba", "create", "-q", "-y", "-c", "conda-forge", "-p", prefix, "--no-deps", *TOOLS)
 
 
-def build(engine: str) -> None:
+def build(engine: str, options: argparse.Namespace) -> None:
     """Build the working tree twice. The second build has another version number, which the operator logs."""
     run("make", "image", f"IMAGE={IMAGE}", f"ENGINE={engine}")
+    if options.guest:  # Its scenarios do not upgrade the operator.
+        return
     with tempfile.TemporaryDirectory() as folder:
         copy = Path(folder, "source")
         shutil.copytree(ROOT, copy, symlinks=True, ignore=shutil.ignore_patterns(".git", ".venv*", "build", "dist"))
@@ -96,8 +99,9 @@ def cluster(options: argparse.Namespace) -> Iterator[None]:
     """Create a cluster at KUBECONFIG and delete it afterwards. After a failure, keep the logs of its nodes."""
     name = f"--name={CLUSTER}"
     image = [f"--image={options.node_image}"] if options.node_image else []
+    config = (guest.FILES if options.guest else HERE) / "cluster.yaml"
     try:
-        run(KIND, "create", "cluster", name, f"--config={HERE / 'cluster.yaml'}", "--wait=5m", "--retain", *image)
+        run(KIND, "create", "cluster", name, f"--config={config}", "--wait=5m", "--retain", *image)
         yield
     except subprocess.CalledProcessError:
         with contextlib.suppress(subprocess.CalledProcessError):  # It fails for the workers that are off.
@@ -105,6 +109,11 @@ def cluster(options: argparse.Namespace) -> Iterator[None]:
         raise
     finally:
         run(KIND, "delete", "cluster", name)
+
+
+def node_names() -> list[str]:
+    """Return the names of the cluster's containers."""
+    return output_of(KIND, "get", "nodes", f"--name={CLUSTER}").split()
 
 
 def network_setting(engine: str, container: str, name: str) -> str:
@@ -138,12 +147,10 @@ def prepare_nodes(engine: str, workers: list[str], images: list[str]) -> None:
 
 
 @contextlib.contextmanager
-def power_endpoint(engine: str, workers: list[str], address: str | None) -> Iterator[str]:
-    """Run the power endpoint, check that the control plane can reach it, and yield its URL."""
+def power_endpoint(engine: str, arguments: list[str], address: str | None) -> Iterator[str]:
+    """Run the power endpoint with `arguments`, check that the control plane can reach it, and yield its URL."""
     address = address or network_setting(engine, CONTROL_PLANE, "Gateway") or "127.0.0.1"
-    machines = [f"{worker}={network_setting(engine, worker, 'MacAddress')}" for worker in workers]
-    flags = [f"--engine={engine}", f"--address={address}", "--wake-on-lan"]
-    command = [sys.executable, HERE / "power_endpoint.py", *flags, *machines]
+    command = [sys.executable, HERE / "power_endpoint.py", f"--address={address}", "--wake-on-lan", *arguments]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             url = process.stdout.readline().strip()
@@ -172,7 +179,7 @@ def record_run(engine: str, options: argparse.Namespace) -> Iterator[dict[str, s
     summary = {
         "Result": "FAILED",
         "Node image": options.node_image or "the default of kind",
-        "Autoscaler": options.autoscaler_image or "Cluster Autoscaler",
+        "Autoscaler": "none" if options.guest else options.autoscaler_image or "Cluster Autoscaler",
         "kind": output_of(KIND, "version"),
         "Engine": output_of(engine, "--version"),
         "Helm": output_of("helm", "version", "--short"),
@@ -198,6 +205,36 @@ def timed(summary: dict[str, str], name: str, extra_seconds: int = 0) -> Iterato
         summary[name] = f"{time.monotonic() - started:.0f} s"
 
 
+def set_up_workers(engine: str, options: argparse.Namespace, stack: contextlib.ExitStack) -> dict[str, str]:
+    """Create a cluster whose machines are containers. Return the variables for the scenarios."""
+    images = {"E2E_IMAGE": IMAGE, "E2E_UPGRADE_IMAGE": UPGRADE_IMAGE}
+    if options.autoscaler_image:
+        images["E2E_AUTOSCALER_IMAGE"] = options.autoscaler_image
+    stack.enter_context(cluster(options))
+    workers = sorted(set(node_names()) - {CONTROL_PLANE})
+    prepare_nodes(engine, workers, list(images.values()))
+    machines = [f"{worker}={network_setting(engine, worker, 'MacAddress')}" for worker in workers]
+    url = stack.enter_context(power_endpoint(engine, [f"--engine={engine}", *machines], options.address))
+    return images | {
+        "E2E_POWER_URL": url,
+        "E2E_VALUES": str(HERE / "values.yaml"),
+        "E2E_EXEC_COMMAND": f"{engine} exec --interactive",
+    }
+
+
+def set_up_guest(engine: str, options: argparse.Namespace, stack: contextlib.ExitStack) -> dict[str, str]:
+    """Create a cluster whose only machine is the QEMU guest. Return the variables for the scenarios."""
+    guest.create_network()
+    guest.create_image_disk(options.node_image, IMAGE)
+    stack.enter_context(cluster(options))
+    guest.boot(options.guest, options.folder / "console.log")
+    prepare_nodes(engine, [], [IMAGE])
+    guest.join(CONTROL_PLANE, network_setting(engine, CONTROL_PLANE, "IPAddress"))
+    url = stack.enter_context(power_endpoint(engine, [f"--engine={guest.POWER}", f"{guest.NAME}={guest.MAC}"], None))
+    values = str(guest.FILES / "values.yaml")
+    return {"E2E_IMAGE": IMAGE, "E2E_POWER_URL": url, "E2E_VALUES": values, "E2E_EXEC_COMMAND": guest.SSH}
+
+
 def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[str]) -> None:
     """Build the images, create the cluster, run pytest and delete the cluster. Raises CalledProcessError."""
     install_tools()
@@ -208,31 +245,22 @@ def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[st
             f'e2e: the cluster "{CLUSTER}" already exists. '
             f"Run `{KIND} delete cluster --name={CLUSTER}`, or set KIND_CLUSTER to a different name."
         )
-    images = {"E2E_IMAGE": IMAGE, "E2E_UPGRADE_IMAGE": UPGRADE_IMAGE}
-    if options.autoscaler_image:
-        images["E2E_AUTOSCALER_IMAGE"] = options.autoscaler_image
     with record_run(engine, options) as summary, contextlib.ExitStack() as stack:
         with timed(summary, "Build time", options.setup_seconds):
             if options.build != "skip":
-                build(engine)
+                build(engine, options)
         with timed(summary, "Cluster time"):
-            stack.enter_context(cluster(options))
-            workers = sorted(set(output_of(KIND, "get", "nodes", f"--name={CLUSTER}").split()) - {CONTROL_PLANE})
-            prepare_nodes(engine, workers, list(images.values()))
-            url = stack.enter_context(power_endpoint(engine, workers, options.address))
+            variables = (set_up_guest if options.guest else set_up_workers)(engine, options, stack)
         if options.publish:
             with timed(summary, "Publish time"):
-                nodes = [CONTROL_PLANE, *workers]
-                images |= stack.enter_context(published_release(engine, urlsplit(url).hostname, nodes))
-            summary["Chart"] = images["E2E_CHART"]
+                host = urlsplit(variables["E2E_POWER_URL"]).hostname
+                variables |= stack.enter_context(published_release(engine, host, node_names()))
+            summary["Chart"] = variables["E2E_CHART"]
         summary["Kubernetes"] = output_of(engine, "exec", CONTROL_PLANE, "cat", "/kind/version")
         summary["Runtime"] = output_of(engine, "exec", CONTROL_PLANE, "containerd", "--version")
         os.environ.update(
-            images,
-            E2E_POWER_URL=url,
-            E2E_VALUES=str(HERE / "values.yaml"),
+            variables,
             E2E_KILL_COMMAND=shlex.join([engine, "exec", CONTROL_PLANE, "sh", "-c", KILL_SCRIPT]),
-            E2E_EXEC_COMMAND=f"{engine} exec --interactive",
         )
         with timed(summary, "Scenario time"):
             if options.shell:
@@ -240,7 +268,8 @@ def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[st
                 run(os.environ.get("SHELL", "sh"))
             else:
                 summary["Scenarios"] = shlex.join(pytest_args) or "all"
-                arguments = ["-m", "cluster", *pytest_args, f"--junit-xml={options.folder / JUNIT_REPORT}"]
+                marker = "vm" if options.guest else "cluster"
+                arguments = ["-m", marker, *pytest_args, f"--junit-xml={options.folder / JUNIT_REPORT}"]
                 run("make", "test-cluster", f"ARGS={shlex.join(arguments)}")
 
 
@@ -250,6 +279,7 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     parser.add_argument("--engine", choices=("docker", "podman"), help="default: the first of them that works")
     parser.add_argument("--node-image", help="kind node image, which determines the Kubernetes version")
     parser.add_argument("--autoscaler-image", help="local image to run instead of Cluster Autoscaler")
+    parser.add_argument("--guest", type=Path, help="built guest that replaces the workers; set by `make e2e-vm`")
     parser.add_argument("--address", help="address of this computer for pods; default: the gateway of kind's network")
     parser.add_argument("--publish", action="store_true", help="publish to a local registry and install from it")
     parser.add_argument("--shell", action="store_true", help="start a shell instead of pytest")
@@ -277,7 +307,7 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Delete the cluster in this case too.
     try:
         if options.build == "only":
-            build(engine)
+            build(engine, options)
         elif not options.check:
             run_scenarios(engine, options, pytest_args)
     except subprocess.CalledProcessError as error:

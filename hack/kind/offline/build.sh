@@ -1,7 +1,7 @@
 #!/bin/bash
 # Build all images from packages. The node image and the operator's base image are reused if they exist.
 #
-# Usage: build.sh PYTHON NODE_IMAGE AUTOSCALER_IMAGE    called by run.sh, which also sets BASE
+# Usage: build.sh PYTHON NODE_IMAGE AUTOSCALER_IMAGE [ARGUMENTS OF hack/kind/run.py]    called by run.sh, which also sets BASE
 set -euo pipefail
 
 here=$(dirname "$(realpath "$0")")
@@ -52,7 +52,7 @@ build_node() {
     --include=systemd,systemd-sysv,dbus,mount,containerd,runc,containernetworking-plugins \
     --include=iptables,iproute2,conntrack,ethtool,kmod,procps,curl,openssh-server,sudo bookworm "$root"
   rm "$root"/etc/{machine-id,ssh/ssh_host_*}
-  install "$conda"/{kubeadm,kubectl,kubelet} "$here"/node/{boot,import-images} "$root/usr/bin/"
+  install "$conda"/{kubeadm,kubectl,kubelet} "$here"/node/{boot,import-images,pod-network} "$root/usr/bin/"
   install -D -m644 "$here/node/containerd.toml" "$root/etc/containerd/config.toml"
   install -D -m644 "$here/node/kubelet.service" "$root/etc/systemd/system/kubelet.service"
   # kind requires both manifests, but this image needs no pods for its network or storage.
@@ -98,10 +98,10 @@ build_operator() {
   if ! buildah inspect --type=image "$BASE" >/dev/null 2>&1; then
     hack/image/debian_base.sh "$BASE"
   fi
-  "$python" hack/kind/run.py --engine=podman --build=only
+  "$python" hack/kind/run.py --engine=podman --build=only "$@"
 }
 
 buildah inspect --type=image "$node_image" >/dev/null 2>&1 || build_node &
-build_operator
+build_operator "${@:4}"
 build_autoscaler
 wait $!

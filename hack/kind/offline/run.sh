@@ -1,7 +1,8 @@
 #!/bin/bash
 # `make e2e OFFLINE=1`: run the end-to-end tests on kind without a container registry. See docs/contributing/e2e.md.
 #
-# Usage: run.sh PYTHON [ARGUMENTS OF hack/kind/run.py]    as root, in the root of the repository
+# Usage: run.sh PYTHON [--vm] [ARGUMENTS OF hack/kind/run.py]    as root, in the root of the repository
+# With --vm, which `make e2e-vm` passes, a virtual machine replaces the workers.
 set -euo pipefail
 
 here=$(dirname "$(realpath "$0")")
@@ -15,7 +16,8 @@ fail() {
 }
 
 install_tools() {
-  local packages=(aardvark-dns buildah iproute2 iptables mmdebstrap netavark podman runc)
+  local packages=(aardvark-dns buildah iproute2 iptables mmdebstrap netavark podman procps runc)
+  [ -z "$vm" ] || packages+=(e2fsprogs openipmi openssh-client qemu-system-x86 qemu-utils socat)
   if ! dpkg --status "${packages[@]}" >/dev/null 2>&1; then
     apt-get update -qq
     # SYSTEMD_OFFLINE keeps the packages from starting their services.
@@ -44,8 +46,13 @@ cgroup_directories() {
   done </proc/self/cgroup
 }
 
-remove_cgroups() {
-  local directory
+clean_up() {
+  local directory unshare
+  # After SIGTERM, the cluster is still running. Killing PID 1 of its namespace kills all of its processes.
+  for unshare in $(pgrep --exact --parent $$ unshare); do
+    pkill -KILL --parent "$unshare" || true
+    tail --pid="$unshare" --follow /dev/null
+  done
   for directory in $(cgroup_directories); do
     find "$directory/$cgroup" -depth -type d -delete
   done
@@ -67,8 +74,13 @@ enter_cgroups() {
 
 [ "$(id -u)" = 0 ] || fail "OFFLINE=1 creates namespaces and needs root: install sudo, or run it as root"
 command -v micromamba >/dev/null || fail "OFFLINE=1 installs Kubernetes with micromamba: put micromamba on the PATH"
-python=$1
+python=$1 vm=
 shift
+if [ "${1:-}" = --vm ]; then
+  vm=yes
+  shift
+  [ "$(uname -m)" = x86_64 ] || fail "the guest needs an x86-64 computer, but this one is $(uname -m): use \`make e2e\`"
+fi
 "$python" -c 'import sys; sys.exit(sys.version_info[:2] != (3, 11))' ||
   fail "OFFLINE=1 needs Python 3.11 in .venv: delete .venv and run make again with PYTHON=python3.11"
 mkdir -p "$OFFLINE_CACHE"
@@ -87,12 +99,15 @@ node_image=localhost/homelab-e2e-node:$(cat "$OFFLINE_CACHE/conda/pins" "$here"/
 autoscaler_image=localhost/simulated-autoscaler:e2e
 BASE=localhost/homelab-e2e-base:$(sha256sum hack/image/debian_base.sh | cut -c-12)
 export BASE
-unshare --mount "$here/build.sh" "$python" "$node_image" "$autoscaler_image"
+guest=$OFFLINE_CACHE/guest-$(cat - "$here/../vm/build.sh" <<<"$node_image" | sha256sum | cut -c-12)
+[ -z "$vm" ] || set -- --guest="$guest" "$@"
+unshare --mount "$here/build.sh" "$python" "$node_image" "$autoscaler_image" "$@"
+[ -z "$vm" ] || [ -d "$guest" ] || unshare --mount "$here/../vm/build.sh" "$node_image" "$guest"
 
 cgroup=homelab-e2e-$$
 namespaces=(--net --mount --pid --mount-proc --fork --kill-child)
 [ -z "$(cgroup_directories)" ] || namespaces+=(--cgroup)
-trap remove_cgroups EXIT
+trap clean_up EXIT
 (
   enter_cgroups
   exec unshare "${namespaces[@]}" "$here/isolated.sh" "$python" hack/kind/run.py --engine=podman --build=skip \

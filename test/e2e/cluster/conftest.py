@@ -25,6 +25,10 @@ ENVIRONMENT = pytest.StashKey[str]()
 SCENARIO_CONTEXT = pytest.StashKey[tuple]()
 
 
+def pytest_addoption(parser):
+    parser.addoption("--minutes", type=float, default=0, help="how long to repeat power cycles; at least three run")
+
+
 @pytest.fixture(scope="session")
 def e2e_environment(tmp_path_factory):
     with contextlib.ExitStack() as stack:
@@ -73,9 +77,9 @@ def installation(e2e_environment, cluster):
 
 @pytest.fixture(scope="session")
 def machines(installation, e2e_environment, cluster, power):
-    """Two test machines. Depends on `installation`, which first rejects a cluster that is in use."""
+    """Two machines, or the one QEMU guest. Depends on `installation`, which first rejects a cluster that is in use."""
     found = [Machine(name, node, power, cluster, e2e_environment.exec_command) for name, node in power.nodes().items()]
-    if len(found) < 2:
+    if len(found) < 2 and "GUEST" not in os.environ:
         pytest.exit(f"{POWER_URL} lists {len(found)} machines: the scenarios need two", pytest.ExitCode.USAGE_ERROR)
     return found[:2]
 

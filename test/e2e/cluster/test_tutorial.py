@@ -12,7 +12,7 @@ from installed.cluster import PATH
 from installed.helm import CHART
 from terminal import run_in_terminal
 
-pytestmark = [pytest.mark.cluster, pytest.mark.kubelet, pytest.mark.timeout(0)]
+pytestmark = [pytest.mark.cluster, pytest.mark.kubelet, pytest.mark.vm, pytest.mark.timeout(0)]
 
 PUBLISHED_CHART = "oci://registry.example/me/charts/homelab-autoscaler"
 
@@ -68,14 +68,14 @@ def uninstalled(installation, empty_pool, e2e_environment, cluster, machines):
 def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
     empty_pool, installation, e2e_environment, cluster, machines, tmp_path
 ):
-    machine, other = machines
+    machine, *others = machines
     repository, _, tag = e2e_environment.image.rpartition(":")
     chart = (
         f"{CHART} --values={e2e_environment.values or os.devnull} --set image.repository={repository},image.tag={tag}"
     )
     if e2e_environment.install != "helm":
         chart += " --take-ownership"  # Of the admission policy that an uninstall keeps.
-    (server,) = {node["metadata"]["name"] for node in cluster.items("/api/v1/nodes")} - {machine.name, other.name}
+    (server,) = {node["metadata"]["name"] for node in cluster.items("/api/v1/nodes")} - {m.name for m in machines}
 
     def set_up_machine(screen):
         (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", screen)
@@ -107,7 +107,9 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
             cwd=tmp_path,
             env=os.environ | {"KUBECONFIG": e2e_environment.kubeconfig, "PATH": PATH, "TERM": "dumb", "COLUMNS": "200"},
         )
-        output = output.replace(other.name, "mini-2").replace(machine.name, "mini-1").replace(server, "server")
+        for other in others:
+            output = output.replace(other.name, "mini-2")
+        output = output.replace(machine.name, "mini-1").replace(server, "server")
         assert_output_matches(output, step.output)
         power_states.append(machine.is_on())
         if machine.is_on() and empty_pool.slot(machine):
@@ -115,5 +117,6 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
 
     assert power_states == [True, True, True, False, True, False]
     assert [entry.sender.partition(" from")[0] for entry in empty_pool.ledger()[-2:]] == ["magic packet"] * 2
-    assert (empty_pool.commands(machine), empty_pool.commands(other)) == (["on", "on"], [])
+    assert empty_pool.commands(machine) == ["on", "on"]
+    assert not any(empty_pool.commands(other) for other in others)
     installation.doctor()

@@ -23,7 +23,7 @@ echo $word >> ledger
 _CONF = """name "rack"
 set_working_mc 0x20
   startlan 1
-    addr 127.0.0.1 {port}
+    addr {address} {port}
     priv_limit admin
     allowed_auths_callback none md2 md5 straight
     allowed_auths_user none md2 md5 straight
@@ -47,6 +47,8 @@ class IpmiBmc(Device):
 
     driver = "ipmi"
     transport = "udp"
+    address = "127.0.0.1"
+    script = _SCRIPT
     immune_to = NOT_A_RELAY | {
         Fault.TRANSITION: "the power state is one bit",
         Fault.BUSY: "ipmi_sim has one error code. The protocol tests cover the codes for a busy BMC",
@@ -61,17 +63,19 @@ class IpmiBmc(Device):
         self._server = None
 
     def settings(self):
-        return {"address": "127.0.0.1", "port": self.port, "secretName": "device"}
+        return {"address": self.address, "port": self.port, "secretName": "device"}
 
     def __enter__(self):
         script, conf, board, state = (self.folder / name for name in ("power.sh", "lan.conf", "rack.emu", "state"))
-        script.write_text(_SCRIPT)
+        script.write_text(self.script)
         script.chmod(0o755)
-        conf.write_text(_CONF.format(port=self.port, script=script, password=self.secrets["password"]))
+        conf.write_text(
+            _CONF.format(address=self.address, port=self.port, script=script, password=self.secrets["password"])
+        )
         board.write_text(_EMULATOR_COMMANDS)
         state.mkdir()
         command = ["ipmi_sim", "-c", conf, "-f", board, "-s", state, "-n"]
-        self._server = ServerProcess(command, self.folder / "ipmi_sim.log", udp_ready(self.port))
+        self._server = ServerProcess(command, self.folder / "ipmi_sim.log", udp_ready(self.port, self.address))
         return self
 
     def stop(self):

@@ -52,12 +52,12 @@ def tcp_ready(port, host="127.0.0.1"):
     return ready
 
 
-def udp_ready(port):
+def udp_ready(port, address="127.0.0.1"):
     """Return a readiness check for a UDP port. A datagram to an unbound port causes a connection refusal."""
 
     def ready():
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.connect(("127.0.0.1", port))
+            probe.connect((address, port))
             probe.settimeout(0.05)
             try:
                 probe.send(b"?")

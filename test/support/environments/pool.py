@@ -20,7 +20,7 @@ GROUPS, SLOTS, CLAIMS, RECLAIMS = (
 )
 JOBS = f"/apis/batch/v1/namespaces/{POOLS_NAMESPACE}/jobs"
 SCHEDULES = f"/apis/{_SCHEDULE_API}/namespaces/{POOLS_NAMESPACE}/scheduledmachines"
-_SECRETS = f"/api/v1/namespaces/{POOLS_NAMESPACE}/secrets"
+SECRETS = f"/api/v1/namespaces/{POOLS_NAMESPACE}/secrets"
 # This runs in the operator's image, which has Python but no curl.
 _SCRIPT = """\
 import json, os, sys, time, urllib.request as web
@@ -72,7 +72,7 @@ class E2EPool:
             "drain": {"timeout": "1h"},  # Long enough that no scenario reaches it.
             **overrides,
         }
-        self._cluster.create(_SECRETS, demo.credentials() | {"metadata": {"name": demo.CREDENTIALS_SECRET}})
+        self._cluster.create(SECRETS, demo.credentials() | {"metadata": {"name": demo.CREDENTIALS_SECRET}})
         self._cluster.create(
             GROUPS, {"apiVersion": API_VERSION, "kind": "Group", "metadata": {"name": GROUP}, "spec": spec}
         )
@@ -84,7 +84,7 @@ class E2EPool:
 
     def create_secret(self, name: str, data: dict[str, str]) -> None:
         self._secrets.append(name)
-        self._cluster.create(_SECRETS, {"metadata": {"name": name}, "stringData": data})
+        self._cluster.create(SECRETS, {"metadata": {"name": name}, "stringData": data})
 
     def create_schedule(self, machine: Machine, **spec) -> str:
         """Create a ScheduledMachine for the machine and return its path."""
@@ -168,4 +168,4 @@ class E2EPool:
             self._cluster.delete(path)
             self._cluster.until(f"{path} is empty", lambda path=path: not self._cluster.items(path))
         for name in self._secrets:
-            self._cluster.delete(f"{_SECRETS}/{name}")
+            self._cluster.delete(f"{SECRETS}/{name}")

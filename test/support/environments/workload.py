@@ -128,7 +128,7 @@ class Workload:
         self.set_replicas(replicas)
         self._cluster.until(f"{replicas} pods run", lambda: len(self.running()) == replicas)
 
-    def pods(self, app: str) -> list[dict]:
+    def pods(self, app: str = _NAME) -> list[dict]:
         return self._cluster.items(f"/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=app%3D{app}")
 
     def running(self, app: str = _NAME) -> dict[str, str]:

@@ -1,0 +1,64 @@
+"""The machine of `make e2e-vm`: a QEMU guest in kind's network.
+
+Nothing here cleans up. The guest runs in the namespaces of offline/run.sh, which have their own /run.
+"""
+
+import os
+import shlex
+import subprocess
+from pathlib import Path
+
+FILES = Path(__file__).resolve().parent / "vm"
+POWER = FILES / "power"
+NAME, MAC, ADDRESS, SUBNET = "vm-1", "52:54:00:00:00:01", "10.89.0.200", "10.89.0.0/24"
+STATE = Path("/run/guest")
+SSH = f"ssh -F {STATE}/ssh_config"
+TIMEOUT_SECONDS = 900
+
+
+def shell(script: str) -> None:
+    """Print and run shell commands. Raises CalledProcessError."""
+    subprocess.run(["bash", "-exo", "pipefail", "-c", script], check=True, stdin=subprocess.DEVNULL)
+
+
+def create_network() -> None:
+    """Create kind's network with the subnet that the guest's fixed address needs."""
+    shell(f"podman network create --subnet={SUBNET} kind")
+
+
+def create_image_disk(node_image: str, image: str) -> None:
+    """Write containerd's directory, with `image` and the node image's own images. The guest would need minutes."""
+    load = "containerd -l fatal & until ctr version; do sleep 1; done; import-images; ctr -n k8s.io images import -"
+    shell(f"""
+        mkdir -p {STATE}/containerd
+        podman save {image} | podman run --rm --interactive --privileged --network=none --timeout={TIMEOUT_SECONDS} \
+            --volume={STATE}/containerd:/var/lib/containerd --entrypoint=sh {node_image} -ec '{load}'
+        mkfs.ext4 -q -d {STATE}/containerd {STATE}/images 4G
+        rm -r {STATE}/containerd
+    """)
+
+
+def boot(built: Path, console_log: Path) -> None:
+    """Start a copy of the guest that is in the directory `built`. Raises CalledProcessError."""
+    os.environ.update(GUEST=str(built), GUEST_MAC=MAC)
+    console_log.write_text("")
+    (STATE / "console.log").symlink_to(console_log)
+    (STATE / "ssh_config").write_text(
+        f'HostName {ADDRESS}\nIdentityFile "{built}/key"\nUserKnownHostsFile "{built}/known_hosts"\n'
+        "BatchMode yes\nConnectTimeout 60\nServerAliveInterval 30\nKexAlgorithms curve25519-sha256\n"
+    )
+    shell(f"""
+        ip tuntap add guest mode tap
+        ip link set guest up master "$(podman network inspect --format='{{{{.NetworkInterface}}}}' kind)"
+        qemu-img create -q -f qcow2 -F raw -b "$GUEST/disk" {STATE}/disk
+        {shlex.quote(str(POWER))} start
+    """)
+
+
+def join(control_plane: str, address: str) -> None:
+    """Wait for the guest, and join it to the control plane at `address`. Raises CalledProcessError."""
+    shell(f"""
+        timeout --foreground {TIMEOUT_SECONDS} sh -c 'until {SSH} -q {NAME} true; do sleep 2; done'
+        {SSH} {NAME} 'echo {address} {control_plane} >>/etc/hosts; systemctl start containerd'
+        {SSH} {NAME} "$(podman exec {control_plane} kubeadm token create --print-join-command) && sync"
+    """)

@@ -1,0 +1,3 @@
+# Helm values for `make e2e-vm`. By default, the operator pauses a machine's shutdowns after six in an hour.
+extraArgs:
+  - --flapping-limit=100

@@ -1,0 +1,255 @@
+"""Scenarios that need a real kernel. `make e2e-vm` runs them, and the tutorial, on a QEMU guest.
+
+Each starts with a running guest that the operator cannot access, and adds it to a pool with `init`.
+"""
+
+import itertools
+import re
+import time
+from datetime import datetime
+
+import pytest
+from environments.guest import GuestBmc, boot_id, qemu_state, wake_with_pod
+from environments.machines import GROUP, set_power_manually
+from environments.pool import GROUPS, JOBS, RECLAIMS, SECRETS
+from environments.workload import NAMESPACE
+
+from kube_sandbox.apimachinery.objects import condition_is, uid
+
+pytestmark = pytest.mark.timeout(0)
+
+POWER_OFF = ("--power=wakeOnLan+ssh",)
+SUSPEND = (*POWER_OFF, "--set=ssh.command=systemctl suspend")
+AGENT_NAMESPACE = "homelab-autoscaler-agent"
+RESET_GUEST = """
+rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /var/lib/e2e-volume
+find /etc/systemd/system -name 'kubelet-after-sleep*' -delete -o -name 'wake-on-lan*' -delete
+ethtool -s eth0 wol d
+systemctl kill --signal=KILL 'e2e-*' || true
+systemctl stop 'e2e-*'
+systemctl reset-failed
+sed -i 's/^shutdownGracePeriod:.*/shutdownGracePeriod: 0s/' /var/lib/kubelet/config.yaml
+systemctl daemon-reload
+systemctl restart kubelet
+"""
+
+
+@pytest.fixture
+def guest(machines):
+    return machines[0]
+
+
+@pytest.fixture
+def pool(empty_pool, installation, cluster, guest):
+    """Replaces the fixture of conftest.py: the guest is on, and `init` has yet to create the Group."""
+    installation.install(host_access=True)
+    set_power_manually(guest, on=True)
+    guest.run(RESET_GUEST)
+    cluster.kubectl("uncordon", guest.name)
+    yield empty_pool
+    if guest.is_on() and empty_pool.slot(guest):
+        installation.command("reclaim", guest.name, "--yes")  # It stays on, which saves the next scenario a boot.
+    empty_pool.remove()
+    cluster.delete(SECRETS)
+
+
+@pytest.fixture
+def init(pool, installation, guest, tmp_path):
+    """A function that runs `init` with further flags, and pastes the commands that it prints into the guest."""
+
+    def run(*flags):
+        common = (f"--pool={GROUP}", "--autoscaling=wake-on-demand", f"--file={tmp_path / 'pool.yaml'}", "--apply")
+        output = installation.command("init", guest.name, *common, *flags)
+        for block in re.findall(r"(?ms)^sudo sh .*?^EOF$", output):
+            assert guest.run(block) == "Setup complete.\n"
+        pool.until_ready(guest)
+
+    return run
+
+
+@pytest.fixture
+def bmc(e2e_environment, tmp_path):
+    with GuestBmc(tmp_path, e2e_environment.power_url) as running:
+        yield running
+
+
+def ipmi_flags(bmc):
+    password = bmc.folder / "password"
+    password.write_text(bmc.secrets["password"])
+    settings = (f"--set=ipmi.address={bmc.address}", f"--set=ipmi.username={bmc.secrets['username']}")
+    return ("--power=ipmi", *settings, f"--secret-file=ipmi.password={password}")
+
+
+def wait_until_off(pool, guest):
+    """Wait until the operator reports the guest as off, and return QEMU's state."""
+    guest.cluster.until("the slot is off and unclaimed", lambda: not pool.claims(guest) and pool.phase(guest) == "off")
+    return qemu_state()
+
+
+def unclaim(pool, guest):
+    """Release the guest, and return QEMU's state when the operator reports it as off."""
+    pool.delete_claim(guest)
+    return wait_until_off(pool, guest)
+
+
+def failed_jobs(cluster):
+    return [job["metadata"]["name"] for job in cluster.items(JOBS) if job["status"].get("failed")]
+
+
+@pytest.mark.vm
+@pytest.mark.parametrize("sleep", ["restart", "keepNode"])
+def test_pending_pod_resumes_a_suspended_machine(sleep, init, pool, installation, cluster, guest, workload):
+    init(*SUSPEND)
+    if sleep == "keepNode":  # The mode for a machine that does not restart its kubelet.
+        pool.change(guest, power={"sleep": sleep})
+        guest.run("systemctl --quiet disable kubelet-after-sleep")
+    boot, kubelet, node = boot_id(guest), guest.run("pidof kubelet"), uid(guest.node())
+
+    assert unclaim(pool, guest) == "suspended"
+    asleep_at = time.time()
+    wake_with_pod(guest, workload)
+    pool.until_ready(guest)
+
+    assert boot_id(guest) == guest.node()["status"]["nodeInfo"]["bootID"] == boot
+    assert (guest.run("pidof kubelet") == kubelet) == (uid(guest.node()) == node) == (sleep == "keepNode")
+    # The guest has no NTP. It reads the time from its hardware clock, in whole seconds, at each boot and resume.
+    assert time.time() - 5 < float(guest.run("date +%s.%N")) < time.time() + 5
+    lease = cluster.get(f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{guest.name}")
+    assert datetime.fromisoformat(lease["spec"]["renewTime"]).timestamp() > asleep_at
+    (pod,) = workload.pods()
+    assert pod["status"]["containerStatuses"][0]["restartCount"] == 0
+    assert (pool.commands(guest), failed_jobs(cluster)) == (["on"], [])
+    installation.doctor()
+
+
+@pytest.mark.vm
+def test_ipmi_forces_power_off_only_when_the_shutdown_hangs(bmc, init, pool, installation, cluster, guest):
+    init(*ipmi_flags(bmc), "--set=ipmi.hardAfterSeconds=90")
+    boot = boot_id(guest)
+
+    assert unclaim(pool, guest) == "shutdown"
+    pool.create_claim(guest)
+    pool.until_ready(guest)
+    assert boot_id(guest) != boot
+    assert bmc.verbs() == ["stop", "start"]
+
+    guest.run("systemd-run --unit=e2e-hang -p KillSignal=CONT -p TimeoutStopSec=infinity sleep infinity")
+    pool.delete_claim(guest)
+    cluster.until("the kubelet has stopped", lambda: not guest.is_ready())
+    assert qemu_state() == "running"
+    assert wait_until_off(pool, guest) == "unpowered"
+    assert (bmc.verbs(), failed_jobs(cluster)) == (["stop", "start", "stop", "kill"], [])
+    installation.doctor()
+
+
+@pytest.mark.vm
+def test_machine_stays_off_after_graceful_node_shutdown(
+    init, pool, installation, e2e_environment, cluster, guest, workload
+):
+    guest.run("sed -i 's/^shutdownGracePeriod:.*/shutdownGracePeriod: 30s/' /var/lib/kubelet/config.yaml")
+    guest.run("systemctl restart kubelet")
+    cluster.until("the kubelet delays shutdowns", lambda: "kubelet" in guest.run("systemd-inhibit --list"))
+    init(*POWER_OFF)
+    cluster.patch(f"{GROUPS}/{GROUP}", {"spec": {"nodeObjects": "Keep"}})
+    daemon_set = workload.daemon_set("daemon", e2e_environment.image, installation.leader()["spec"]["nodeName"])
+    cluster.create(f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets", daemon_set)
+    cluster.until("the DaemonSet's pod runs", lambda: workload.running("daemon"))
+    node = uid(guest.node())
+
+    pool.delete_claim(guest)
+    cluster.until("the kubelet announces the shutdown", lambda: "node is shutting down" in str(guest.node()["status"]))
+    assert wait_until_off(pool, guest) == "shutdown"
+    time.sleep(120)  # A pod that the DaemonSet creates for the kept Node must not wake the machine.
+
+    assert (qemu_state(), pool.claims(guest), pool.commands(guest)) == ("shutdown", [], [])
+    assert condition_is(guest.node(), "Suspended")
+    installation.doctor()
+    wake_with_pod(guest, workload)
+    cluster.until("the DaemonSet's pod runs again", lambda: workload.running("daemon"))
+    assert (uid(guest.node()), failed_jobs(cluster)) == (node, [])
+
+
+@pytest.mark.vm
+def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, cluster, guest):
+    init(*POWER_OFF)
+    guest.run("systemd-run --unit=e2e-backup systemd-inhibit --what=shutdown --who=backup sleep infinity")
+    cluster.until("the inhibitor is active", lambda: "backup" in guest.run("systemd-inhibit --list"))
+
+    pool.delete_claim(guest)
+    cluster.until("the shutdown fails or succeeds", lambda: "inhibitor" in str(pool.slot(guest)) or not guest.is_on())
+
+    assert qemu_state() == "running"
+    assert "inhibitor" in installation.command("explain", guest.name)
+    guest.run("systemctl stop e2e-backup")  # This fails unless the backup is still running.
+    assert wait_until_off(pool, guest) == "shutdown"
+    installation.doctor()
+
+
+@pytest.mark.vm
+def test_file_on_local_volume_survives_power_loss(init, pool, installation, cluster, guest, workload):
+    init(*POWER_OFF)
+    guest.run("install -d -m 777 /var/lib/e2e-volume; sync")
+    volume = workload.mount_local_volume(guest.name, "/var/lib/e2e-volume")
+    workload.scale(1)
+    (first_pod,) = workload.running()
+
+    def written():
+        return guest.run("cat /var/lib/e2e-volume/pods 2>/dev/null || true").split()
+
+    cluster.until("the pod has written", written)
+    guest.run("sync /var/lib/e2e-volume/pods")
+    boot, identities = boot_id(guest), (uid(guest.node()), uid(cluster.get(volume)))
+
+    guest.power.cut_power(guest.name)
+    cluster.until("the Node is not ready", lambda: not guest.is_ready())
+    pool.delete_claim(guest)  # The operator would wait twelve minutes for the machine before it ends the claim.
+    cluster.until("the operator wakes the machine", lambda: pool.commands(guest))
+    pool.until_ready(guest)
+
+    (second_pod,) = cluster.until("a pod runs again", workload.running)
+    cluster.until("the file has the old and the new line", lambda: written() == [first_pod, second_pod])
+    assert boot_id(guest) != boot
+    assert (uid(guest.node()), uid(cluster.get(volume))) == identities
+    installation.doctor()
+
+
+@pytest.mark.vm
+def test_agent_sees_a_program_start_through_process_events(init, pool, cluster, guest, workload):
+    init(*POWER_OFF)
+    pool.change(guest, killIfCommands=["comm:e2e-game"])
+    workload.scale(1)
+
+    def agent_log():
+        return "".join(cluster.logs(AGENT_NAMESPACE).values())
+
+    cluster.until("the agent has subscribed", lambda: "watching kernel process events" in agent_log())
+    assert not cluster.items(RECLAIMS)
+
+    guest.run("cp /bin/sleep /var/tmp/e2e-game; systemd-run --unit=e2e-game /var/tmp/e2e-game infinity")
+
+    (reclaim,) = cluster.until("the machine is reclaimed", lambda: cluster.items(RECLAIMS))
+    cluster.until("the workload has stopped", lambda: not workload.running())
+    assert "e2e-game" in str(reclaim["spec"])
+    assert "poll" not in agent_log()
+    guest.run("systemctl stop e2e-game")  # This fails unless the machine and the program are still running.
+
+
+@pytest.mark.power_cycles
+@pytest.mark.parametrize(("flags", "off"), [(POWER_OFF, "shutdown"), (SUSPEND, "suspended")], ids=["boot", "resume"])
+def test_repeated_power_cycles_succeed(flags, off, init, pool, cluster, guest, workload, pytestconfig, capsys):
+    init(*flags)
+    end = time.monotonic() + 60 * pytestconfig.getoption("minutes")
+    for cycle in itertools.count(1):
+        boot = boot_id(guest)
+        assert unclaim(pool, guest) == off
+        seconds = wake_with_pod(guest, workload)
+        pool.until_ready(guest)
+        with capsys.disabled():
+            print(f"\ncycle {cycle}, seconds until: {seconds}", end=" ", flush=True)
+
+        assert (boot_id(guest) == boot) == (off == "suspended")
+        assert (pool.commands(guest), failed_jobs(cluster)) == (["on"] * cycle, [])
+        if cycle >= 3 and time.monotonic() >= end:
+            break
+        workload.set_replicas(0)
+        cluster.until("the pod is gone", lambda: not workload.pods())

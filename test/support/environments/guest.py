@@ -1,0 +1,66 @@
+"""The QEMU guest of `make e2e-vm`: what QEMU reports about it, its BMC, and the measurement of a wake."""
+
+import itertools
+import subprocess
+import time
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from devices.ipmi import IpmiBmc
+from installed.cluster import ROOT
+
+from environments.machines import Machine
+from environments.workload import Workload
+
+_POWER = ROOT / "hack/kind/vm/power"
+_CHASSIS_SCRIPT = f"""#!/bin/sh
+case "$2 $3 $4" in
+  "get "*) '{_POWER}' inspect | sed 's/true/power:1/; s/false/power:0/'; exit ;;
+  "set power 1") verb=start ;;
+  "set shutdown 1") verb=stop ;;
+  "set power 0") verb=kill ;;
+  *) exit 1 ;;
+esac
+echo $verb >>"$(dirname "$0")/verbs"
+exec '{_POWER}' $verb
+"""
+
+
+def qemu_state() -> str:
+    """Return "running", "suspended", "shutdown" if the kernel has powered off, or "unpowered" after a power loss."""
+    return subprocess.check_output([_POWER, "state"], text=True, timeout=90).strip()
+
+
+def boot_id(guest: Machine) -> str:
+    return guest.run("cat /proc/sys/kernel/random/boot_id").strip()
+
+
+class GuestBmc(IpmiBmc):
+    """An `ipmi_sim` that controls QEMU. It listens on the address of the power endpoint, which pods can reach."""
+
+    script = _CHASSIS_SCRIPT
+
+    def __init__(self, folder: Path, power_url: str) -> None:
+        super().__init__(folder)
+        self.address, self.port = urlsplit(power_url).hostname, 623
+
+    def verbs(self) -> list[str]:
+        """Return the commands so far: "start", "stop" for a soft power-off, and "kill" for a hard one."""
+        return (self.folder / "verbs").read_text().split()
+
+
+def wake_with_pod(guest: Machine, workload: Workload) -> dict[str, float]:
+    """Create a pod and wait until it is ready. Return the seconds of each step, by the event that ends the step."""
+    commands = len(guest.power.ledger())
+    events = {
+        "magic packet": lambda: len(guest.power.ledger()) > commands,
+        "Node ready": guest.is_ready,
+        "pod scheduled": lambda: any("nodeName" in pod["spec"] for pod in workload.pods()),
+        "pod ready": workload.running,
+    }
+    times = [time.monotonic()]
+    workload.set_replicas(1)
+    for event, has_happened in events.items():
+        guest.cluster.until(event, has_happened)
+        times.append(time.monotonic())
+    return {event: round(end - start, 1) for event, (start, end) in zip(events, itertools.pairwise(times), strict=True)}
