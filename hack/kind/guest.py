@@ -57,8 +57,10 @@ def boot(built: Path, console_log: Path) -> None:
 
 def join(control_plane: str, address: str) -> None:
     """Wait for the guest, and join it to the control plane at `address`. Raises CalledProcessError."""
+    ethtool = shlex.quote(str(FILES.parent / "ethtool"))
     shell(f"""
         timeout --foreground {TIMEOUT_SECONDS} sh -c 'until {SSH} -q {NAME} true; do sleep 2; done'
+        {SSH} {NAME} 'install /dev/stdin /usr/local/sbin/ethtool; mkdir -p /etc/kubernetes/manifests' <{ethtool}
         {SSH} {NAME} 'echo {address} {control_plane} >>/etc/hosts; systemctl start containerd'
         {SSH} {NAME} "$(podman exec {control_plane} kubeadm token create --print-join-command) && sync"
     """)

@@ -36,19 +36,13 @@ UPGRADE_IMAGE = f"{IMAGE}-upgrade"
 KILL_SCRIPT = """for id in $(ctr -n k8s.io containers list --quiet 'labels."io.kubernetes.container.name"==manager'); do
   ctr -n k8s.io tasks kill --signal KILL $id || true
 done"""
-# The power endpoint simulates the network card of a worker. This ethtool reports that card and records its setting.
-PREPARE_WORKER = """set -e
-command -v sshd && command -v sudo || { apt-get update -qq && apt-get install -qq -y openssh-server sudo; }
+PREPARE_WORKER = f"""set -e
+command -v sshd && command -v sudo || {{ apt-get update -qq && apt-get install -qq -y openssh-server sudo; }}
 ssh-keygen -A
 systemctl unmask ssh
 systemctl enable --now ssh
 cat >/usr/local/sbin/ethtool <<'END'
-#!/bin/sh
-case "$*" in
-  eth0) echo "Supports Wake-on: g"; echo "Wake-on: $(cat /run/wake-on 2>/dev/null || echo d)" ;;
-  "-s eth0 wol "*) echo "$4" >/run/wake-on ;;
-  *) exec /sbin/ethtool "$@" ;;
-esac
+{(HERE / "ethtool").read_text()}
 END
 chmod +x /usr/local/sbin/ethtool"""
 
