@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.drivers import WakeOnLan
 from homelab_autoscaler.power.driver import ConnectError, DeviceState, Driver, DriverContext, SettingError
-from homelab_autoscaler.power.transport.network import external_interfaces, list_interfaces, lookup_mac
+from homelab_autoscaler.power.transport.network import answers_tcp, external_interfaces, list_interfaces, lookup_mac
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -30,6 +30,11 @@ if TYPE_CHECKING:
 PACKET_COUNT: Final = 3
 """The packet is repeated because a sleeping network card may miss one."""
 _PACKET_INTERVAL: Final = 1.0
+_REPEAT_SECONDS: Final = 120.0
+"""A card ignores packets until the shutdown has ended. After it stops the network, systemd can wait 90 seconds more."""
+_STALE_ARP_SECONDS: Final = 12.0
+"""Until this long after the first packet, the ARP table can still have the entry from before the power-off."""
+_DEADLINE_MARGIN: Final = 5.0
 _LIMITED_BROADCAST: Final = "255.255.255.255"
 _POINT_TO_POINT_PREFIX: Final = 31
 """Networks with this prefix length or longer have no broadcast address."""
@@ -97,7 +102,7 @@ class WakeOnLanDriver(Driver):
             self.context.transcript.note("would send to", address, "port", self._settings.port, "through", via)
 
     def power_on(self) -> None:
-        """Send the packets one second apart. Stop early if the Job is asked to terminate."""
+        """Send packets until the machine is on the network, if that is visible. Stop if the Job is asked to terminate."""
         try:
             interfaces = list_interfaces()
         except OSError as error:
@@ -105,7 +110,8 @@ class WakeOnLanDriver(Driver):
                 f"cannot list the interfaces of the sending node ({error.strerror}). Use another node"
             ) from error
         routes = routes_to(self._settings, interfaces)
-        for number in range(PACKET_COUNT):
+        started_at, number = self.context.clock.monotonic(), 0
+        while number < PACKET_COUNT or self._should_repeat(interfaces, started_at):
             is_first = number == 0
             if not is_first:
                 self.context.clock.wait(_PACKET_INTERVAL)  # Raises StoppedError if the Job is asked to terminate.
@@ -117,6 +123,17 @@ class WakeOnLanDriver(Driver):
                     f"cannot send the magic packet ({os.strerror(errors[0])}). Check the network of the sending node, "
                     "or set broadcast or interface"
                 )
+            number += 1
+
+    def _should_repeat(self, interfaces: Sequence[NetworkInterface], started_at: float) -> bool:
+        """Return whether there is time left, and the machine belongs to a local IPv4 network but is absent from it."""
+        address, now = self._settings.last_address, self.context.clock.monotonic()
+        if now >= min(started_at + _REPEAT_SECONDS, self.context.deadline - _DEADLINE_MARGIN):
+            return False
+        subnets = (subnet for link in interfaces if link.up for subnet in _addresses_in_subnet(link, address))
+        if not any(isinstance(subnet, IPv4Interface) for subnet in subnets) or answers_tcp(address):
+            return False
+        return now < started_at + _STALE_ARP_SECONDS or not lookup_mac(address, self.context.clock)
 
     def _send(self, route: WakeRoute) -> int | None:
         """Send one packet. Return None on success, or the errno."""

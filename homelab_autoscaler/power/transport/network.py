@@ -169,6 +169,15 @@ _ARP_ATTEMPTS: Final = 6
 _ARP_REPLY_WAIT_SECONDS: Final = 0.5
 
 
+def answers_tcp(address: str) -> bool:
+    """Return whether a host accepts or resets a TCP connection. A host with a firewall may do neither."""
+    try:
+        socket.create_connection((address, _DISCARD_PORT), _ARP_REPLY_WAIT_SECONDS).close()
+    except OSError as error:
+        return isinstance(error, ConnectionRefusedError)
+    return True
+
+
 def lookup_mac(address: str, clock: DriverClock) -> str | None:
     """Return the MAC address for an IPv4 address, or None if no host on the local network has it.
 

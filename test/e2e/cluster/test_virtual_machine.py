@@ -21,8 +21,9 @@ pytestmark = pytest.mark.timeout(0)
 POWER_OFF = ("--power=wakeOnLan+ssh",)
 SUSPEND = (*POWER_OFF, "--set=ssh.command=systemctl suspend")
 AGENT_NAMESPACE = "homelab-autoscaler-agent"
-RESET_GUEST = """
-rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /var/lib/e2e-volume
+SHUTDOWN_HOOK = "/usr/lib/systemd/system-shutdown/e2e"
+RESET_GUEST = f"""
+rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /var/lib/e2e-volume {SHUTDOWN_HOOK}
 find /etc/systemd/system -name 'kubelet-after-sleep*' -delete -o -name 'wake-on-lan*' -delete
 ethtool -s eth0 wol d
 systemctl kill --signal=KILL 'e2e-*' || true
@@ -235,19 +236,21 @@ def test_agent_sees_a_program_start_through_process_events(init, pool, cluster, 
 
 
 @pytest.mark.power_cycles
-@pytest.mark.parametrize(("flags", "off"), [(POWER_OFF, "shutdown"), (SUSPEND, "suspended")], ids=["boot", "resume"])
-def test_repeated_power_cycles_succeed(flags, off, init, pool, cluster, guest, workload, pytestconfig, capsys):
-    init(*flags)
+@pytest.mark.parametrize("mode", ["boot", "resume", "slow_shutdown"])
+def test_repeated_power_cycles_succeed(mode, init, pool, cluster, guest, workload, pytestconfig, capsys):
+    init(*(SUSPEND if mode == "resume" else POWER_OFF))
+    if mode == "slow_shutdown":  # systemd runs this without a network, so the guest seems off and misses a packet.
+        guest.run(f"printf '#!/bin/sh\\nsleep 85\\n' | install -D /dev/stdin {SHUTDOWN_HOOK}")
     end = time.monotonic() + 60 * pytestconfig.getoption("minutes")
     for cycle in itertools.count(1):
         boot = boot_id(guest)
-        assert unclaim(pool, guest) == off
+        assert unclaim(pool, guest) == {"boot": "shutdown", "resume": "suspended", "slow_shutdown": "running"}[mode]
         seconds = wake_with_pod(guest, workload)
         pool.until_ready(guest)
         with capsys.disabled():
             print(f"\ncycle {cycle}, seconds until: {seconds}", end=" ", flush=True)
 
-        assert (boot_id(guest) == boot) == (off == "suspended")
+        assert (boot_id(guest) == boot) == (mode == "resume")
         assert (pool.commands(guest), failed_jobs(cluster)) == (["on"] * cycle, [])
         if cycle >= 3 and time.monotonic() >= end:
             break

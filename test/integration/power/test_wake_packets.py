@@ -124,7 +124,7 @@ def broadcasts_for(mac, password=""):
 @pytest.mark.parametrize(
     "settings",
     [
-        {"lastAddress": "10.77.0.31"},
+        {"lastAddress": "10.77.0.1"},  # This address answers, so the packets are not repeated.
         {"broadcast": "10.77.0.255"},
         {"interface": "lan"},
         {"interface": "lan", "broadcast": "255.255.255.255"},
@@ -150,7 +150,7 @@ def test_documented_slot_wakes_the_machine_although_the_default_route_leads_else
     route = ("ip", "-n", namespaces["node"], "route")
     run(*route, "add", "default", "via", "10.244.7.2")
     try:
-        assert wake(namespaces["node"], lastAddress="10.77.0.31", **settings)[0] == 0
+        assert wake(namespaces["node"], lastAddress="10.77.0.1", **settings)[0] == 0
     finally:
         run(*route, "delete", "default")
     wake(namespaces["node"], LAST, interface="lan")

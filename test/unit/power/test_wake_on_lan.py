@@ -2,6 +2,7 @@
 
 import errno
 import io
+import math
 import socket
 from ipaddress import ip_interface
 from pathlib import Path
@@ -66,11 +67,11 @@ def card():
         yield receiver
 
 
-def wake(card, clock=None, secrets=(), **settings):
+def wake(card, clock=None, secrets=(), timeout=300, **settings):
     """Run a Wake-on-LAN request against `card`. Return the exit code, the message and the driver context."""
     target = {"mac": MAC, "broadcast": "127.0.0.1", "port": card.getsockname()[1], **settings}
     context = DriverContext(secrets, clock or VirtualClock())
-    return *execute_request(PowerRequest(PowerAction.ON, (DriverStep("wakeOnLan", target),), 300), context), context
+    return *execute_request(PowerRequest(PowerAction.ON, (DriverStep("wakeOnLan", target),), timeout), context), context
 
 
 def received_packets(card):
@@ -89,6 +90,30 @@ def test_three_packets_are_sent_and_the_result_is_reported_as_unverifiable(card)
     assert "cannot confirm the result" in message
     assert received_packets(card) == [b"\xff" * 6 + MAC_BYTES * 16] * PACKET_COUNT
     assert clock.now == PACKET_COUNT - 1
+
+
+@pytest.mark.parametrize(
+    ("address", "tcp_from", "arp_from", "timeout", "last_packet_at"),
+    [
+        pytest.param("10.0.0.31", 0, 0, 300, 2, id="resumes at once"),
+        pytest.param("10.0.0.31", 70, 70, 300, 70, id="was still shutting down"),
+        pytest.param("10.0.0.31", math.inf, 70, 300, 70, id="has a firewall"),
+        pytest.param("10.0.0.31", math.inf, math.inf, 300, 120, id="stays off or has a new address"),
+        pytest.param("10.0.0.31", math.inf, math.inf, 30, 15, id="short timeout"),
+        pytest.param("192.0.2.31", math.inf, math.inf, 300, 2, id="behind a router"),
+        pytest.param("fd00::31", math.inf, math.inf, 300, 2, id="IPv6"),
+    ],
+)
+def test_packets_are_repeated_until_the_machine_is_on_the_network(
+    card, monkeypatch, address, tcp_from, arp_from, timeout, last_packet_at
+):
+    clock, driver = VirtualClock(), "homelab_autoscaler.power.drivers.wake_on_lan"
+    monkeypatch.setattr(f"{driver}.list_interfaces", lambda: HOST)
+    monkeypatch.setattr(f"{driver}.answers_tcp", lambda _: clock.now >= tcp_from)
+    # At first, the ARP table has a stale entry.
+    monkeypatch.setattr(f"{driver}.lookup_mac", lambda *_: None if 10 < clock.now < arp_from else MAC)
+    assert wake(card, clock, timeout=timeout, lastAddress=address)[0] is ExitCode.DONE
+    assert len(received_packets(card)) == last_packet_at + 1
 
 
 @pytest.mark.parametrize(("end_after", "packets"), [(0.0, 0), (1.0, 1), (2.0, 2)])
