@@ -277,13 +277,14 @@ def test_user_of_one_namespace_sees_and_changes_nothing_of_another(site):
 
 @pytest.mark.requirement("SEC-219")
 def test_streams_need_a_role_and_are_limited_for_each_user(site):
-    nobody, greedy, viewer = site.sign_in("nobody"), site.sign_in("greedy", "viewer"), site.sign_in("vera", "viewer")
+    user_without_role = site.sign_in("no-role")
+    greedy, viewer = site.sign_in("greedy", "viewer"), site.sign_in("vera", "viewer")
     with contextlib.ExitStack() as streams:
 
         def open_streams(browser, count):
             return [streams.enter_context(browser.open("/dashboard/stream")).status for _ in range(count)]
 
-        assert open_streams(nobody, 32) == [403] * 32
+        assert open_streams(user_without_role, 32) == [403] * 32
         assert open_streams(greedy, 32) == [200] * 8 + [429] * 24
         # Another token, or other groups, do not make another user.
         headers = {SECRET_HEADER: PROXY_SECRET, "Remote-User": "greedy", "Remote-Groups": "other"}
