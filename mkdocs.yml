@@ -68,6 +68,7 @@ nav:
           - guides/power/http.md
           - guides/power/http-recipes.md
           - guides/power/test.md
+          - guides/power/report.md
           - guides/power/sleep.md
           - guides/power/power-failure.md
           - guides/power/pod-networks.md
