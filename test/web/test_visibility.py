@@ -96,7 +96,7 @@ def test_stream_needs_a_role_also_before_the_first_pool_exists():
         plane.install_crds(ROOT / "config/crd/bases")
         plane.client.create("/api/v1/namespaces", {"metadata": {"name": "homelab"}})
         with serve_with_sign_in(plane) as port:
-            for name, namespace, status in (("tenant", "default", 403), ("admin", None, 200)):
+            for name, namespace, status in (("tenant", "default", 403), ("cluster-viewer", None, 200)):
                 user = WebClient(port, create_user(plane, name, READ, namespace=namespace))
                 with open_response(port, "/dashboard/stream", user.headers) as stream:
                     assert stream.status == status
