@@ -4,19 +4,32 @@
 # To pin the base image, pass its digest: --build-arg BASE=python:3.11-slim@sha256:DIGEST
 ARG BASE=python:3.11-slim
 
-FROM ${BASE} AS system
+# Not part of the image. hack/image/build.py builds this stage first to detect a missing emulator.
+FROM ${BASE} AS platform-check
+RUN echo "machine=$(uname -m)"
+
+# Each stage names its platform. Otherwise Buildah uses that of the previous stage, or of the last pulled base image.
+FROM --platform=${TARGETPLATFORM} ${BASE} AS system
 COPY hack/image/prune.py /
 RUN python3 -B /prune.py system && rm /prune.py
 
 # The optional secrets contain the host's pip configuration. They are mounted for one step and stored in no layer.
-FROM ${BASE} AS build
+FROM --platform=${TARGETPLATFORM} ${BASE} AS libraries
+ENV PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_CONFIG_FILE=/run/secrets/pip.conf
+COPY requirements/runtime.lock /
+RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=cert --mount=type=secret,id=client-cert \
+    python3 -m venv --without-pip /venv \
+ && python3 -m pip --python /venv install --no-compile --require-hashes --only-binary :all: -r /runtime.lock
+
+# Bytecode and the wheel are the same on every CPU architecture, so this stage avoids the slow emulation.
+FROM --platform=${BUILDPLATFORM} ${BASE} AS build
 WORKDIR /src
 ENV PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_CONFIG_FILE=/run/secrets/pip.conf
-COPY requirements/runtime.lock requirements/build.lock ./
+COPY requirements/build.lock ./
 RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=cert --mount=type=secret,id=client-cert \
-    python3 -m venv --without-pip /venv /tools \
- && python3 -m pip --python /venv install --no-compile --require-hashes --only-binary :all: -r runtime.lock \
+    python3 -m venv --without-pip /tools \
  && python3 -m pip --python /tools install --no-compile --require-hashes --only-binary :all: -r build.lock
+COPY --from=libraries /venv /venv
 COPY hack/image/prune.py ./
 RUN /venv/bin/python -B prune.py libraries
 
@@ -31,14 +44,18 @@ RUN export PYTHONPYCACHEPREFIX=/tmp/bytecode \
       --root /program /wheels/*.whl \
  && PYTHONPATH=$(echo /program/venv/lib/*/site-packages) /tools/bin/cyclonedx-py environment /venv \
       --pyproject pyproject.toml --output-reproducible --output-file /program/venv/sbom.cdx.json \
- && python3 -E -m compileall -q --invalidation-mode unchecked-hash -s /program -p / /program/venv/lib \
- && PYTHONPATH=$(echo /program/venv/lib/*/site-packages) /program/venv/bin/homelab-autoscaler version
+ && python3 -E -m compileall -q --invalidation-mode unchecked-hash -s /program -p / /program/venv/lib
+
+FROM --platform=${TARGETPLATFORM} ${BASE} AS tested
+COPY --from=build /venv /venv
+COPY --from=build /program /program
+RUN PYTHONPATH=$(echo /program/venv/lib/*/site-packages) /venv/bin/python -B /program/venv/bin/homelab-autoscaler version
 
 # Start from scratch, because files deleted from the base image would remain in its layers.
 FROM scratch
 COPY --from=system / /
 COPY --from=build /venv /venv
-COPY --from=build /program/venv /venv
+COPY --from=tested /program/venv /venv
 ARG BASE
 ARG VERSION
 ARG REVISION
