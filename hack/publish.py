@@ -10,7 +10,18 @@ import sys
 import tempfile
 from pathlib import Path
 
-from image.build import ENGINES, ROOT, build, project_version, read_sbom, run, save, working_engine
+from image.build import (
+    ENGINES,
+    ROOT,
+    build,
+    check_platform,
+    parse_platforms,
+    project_version,
+    read_sbom,
+    run,
+    save,
+    working_engine,
+)
 
 NAME = "homelab-autoscaler"
 CHARTS = (NAME, "homelab-pools")
@@ -94,6 +105,7 @@ def parse_arguments() -> tuple[argparse.Namespace, list[str]]:
     parser.add_argument("--sign", metavar="KEY", help='path of a cosign private key, or "keyless"')
     parser.add_argument("--folder", type=Path, default=ROOT / "dist", help="directory for the charts and digests.txt")
     options, flags = parser.parse_known_args()
+    options.platforms = parse_platforms(options.platform)
     options.registry = re.sub(r"^(oci|https)://", "", options.registry.lower()).rstrip("/")
     if not _REGISTRY.fullmatch(options.registry):
         sys.exit(
@@ -114,8 +126,10 @@ def main() -> None:
     image = f"{repository}:{version}"
     plain_http = ["--plain-http"] * options.insecure
 
+    for platform in options.platforms:
+        check_platform(engine, platform, flags)
     builds = []
-    for platform in options.platform.split(","):
+    for platform in options.platforms or [""]:
         builds.append(f"{image}-{platform.replace('/', '-') or 'native'}")
         build(engine, builds[-1], [*flags, *[f"--platform={platform}"] * bool(platform)])
     if engine == "docker":

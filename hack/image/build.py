@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import ast
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -15,6 +16,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 ENGINES = ("docker", "podman", "buildah")
+MACHINES = {"linux/amd64": "x86_64", "linux/arm64": "aarch64"}
+"""The supported platforms, and their names in `uname -m` and QEMU."""
 EPOCH = 0
 """The timestamp of every file in the image. Using the commit time would change all layers with each commit."""
 SBOM = "venv/sbom.cdx.json"
@@ -29,6 +32,38 @@ def working_engine() -> str:
         if _output_or_empty(engine, "info"):
             return engine
     sys.exit("No container engine is working. Start Docker, or install Podman or Buildah, which need no daemon.")
+
+
+def parse_platforms(value: str) -> list[str]:
+    """Return the distinct platforms in a comma-separated list. Exit if one is not supported."""
+    platforms = list(dict.fromkeys(value.split(","))) if value else []
+    if not MACHINES.keys() >= set(platforms):
+        sys.exit(f'PLATFORM "{value}" is not supported. Use {", ".join(MACHINES)} or {",".join(MACHINES)}.')
+    return platforms
+
+
+def check_platform(engine: str, platform: str, flags: list[str]) -> None:
+    """Exit unless the engine can run the base image for `platform`.
+
+    This computer's binfmt_misc cannot show that, because the engine may run in a virtual machine or on another host.
+    """
+    machine, image = MACHINES[platform], "localhost/homelab-autoscaler-platform-check"
+    print(f"Checking that {engine} can build for {platform}", file=sys.stderr)
+    stage = ["--target=platform-check", "--no-cache", "--force-rm", f"--tag={image}", f"--platform={platform}"]
+    base_hint = f"Set BASE to an image that is available for {platform}."
+    try:
+        output = run(engine, "build", *stage, *flags, str(ROOT), capture=True, hint=base_hint)
+    except SystemExit as failure:
+        if "exec format error" not in str(failure).lower():
+            raise
+        sys.exit(
+            f"Cannot build PLATFORM {platform}, because the emulator qemu-{machine} is not installed or not "
+            "registered. On Debian and Ubuntu, run `sudo apt-get install qemu-user-static`. See docs/guides/image.md."
+        )
+    _output_or_empty(engine, "rmi", image)
+    # Engines only warn about a base image of another platform, and would label the result incorrectly.
+    if (found := re.search(r"machine=(\w+)", output)) and found[1] != machine:
+        sys.exit(f"Cannot build PLATFORM {platform}, because the base image is for {found[1]}. {base_hint}")
 
 
 def pip_secrets(folder: Path) -> dict[str, Path]:
@@ -131,16 +166,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, epilog="Other flags go to the engine.", allow_abbrev=False)
     parser.add_argument("image", help="NAME:TAG")
     parser.add_argument("--engine", choices=ENGINES)
-    parser.add_argument("--platform", help="for example linux/arm64; default: this computer's")
+    parser.add_argument("--platform", default="", help="for example linux/arm64; default: this computer's")
     parser.add_argument("--archive", type=Path, help="also export the image to this tar file")
     options, flags = parser.parse_known_args()
-    if options.platform:
-        if "," in options.platform:
-            parser.error(
-                f"PLATFORM {options.platform} has several platforms. For a multi-arch image, use `make publish`."
-            )
-        flags.append(f"--platform={options.platform}")
+    platforms = parse_platforms(options.platform)
+    if len(platforms) > 1:
+        sys.exit(f'PLATFORM "{options.platform}" has several platforms. Choose one, or use `make publish`.')
     engine = options.engine or working_engine()
+    if platforms:
+        check_platform(engine, platforms[0], flags)
+        flags.append(f"--platform={platforms[0]}")
     build(engine, options.image, flags)
     if options.archive:
         save(engine, options.image, options.archive)

@@ -75,6 +75,30 @@ def test_build_passes_platform_and_pip_secrets_to_first_working_engine(tmp_path)
     assert "mirror.invalid" not in str(arguments)
 
 
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    ("platform", "engine", "expected"),
+    [
+        (
+            "linux/arm64",
+            "echo 'exec /bin/sh: exec format error' >&2; exit 1",
+            "qemu-aarch64 .*install qemu-user-static",
+        ),
+        ("linux/arm64", "echo machine=x86_64", "the base image is for x86_64. Set BASE"),
+        ("linux/arm64", "echo manifest unknown; exit 1", "manifest unknown"),
+        ("arm64", "", 'PLATFORM "arm64" is not supported. Use linux/amd64'),
+        ("linux/amd64 linux/arm64", "", "is not supported"),
+        ("linux/amd64,linux/arm64", "", "several platforms.*make publish"),
+    ],
+)
+def test_platform_that_cannot_be_built_fails_with_the_cause(tmp_path, platform, engine, expected):
+    (tmp_path / "buildah").write_text(f"#!/bin/sh\n{engine}")
+    (tmp_path / "buildah").chmod(0o755)
+    result = build(tmp_path, "--engine=buildah", f"--platform={platform}")
+    assert result.returncode == 1
+    assert re.search(expected, result.stderr)
+
+
 def test_build_without_engine_prints_install_hint(tmp_path):
     result = build(tmp_path)
     (message,) = result.stderr.splitlines()
