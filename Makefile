@@ -124,7 +124,7 @@ docs: $(INSTALLED)-docs ## Build the documentation site in build/site
 # docs/guides/image.md describes these variables.
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml)
 IMAGE ?= homelab-autoscaler:$(VERSION)
-IMAGE_FLAGS = $(ENGINE:%=--engine=%) $(PLATFORM:%=--platform=%) $(BASE:%=--build-arg=BASE=%) \
+IMAGE_FLAGS = $(ENGINE:%=--engine=%) $(if $(PLATFORM),--platform='$(PLATFORM)') $(BASE:%=--build-arg=BASE=%) \
 	$(SOURCE:%=--build-arg=SOURCE=%) $(BUILD_FLAGS)
 
 .PHONY: image
@@ -266,7 +266,7 @@ test-kinds: chosen-server
 
 IMAGE_ARCHIVE := dist/image.tar
 IMAGE_TESTS = $(AS_ROOT) env PATH="$$PATH:/usr/sbin:/sbin" IMAGE_ARCHIVE=$(IMAGE_ARCHIVE) IMAGE_FLAGS="$(IMAGE_FLAGS)" \
-	$(BIN)/python -m pytest -m image test/image
+	$(1) $(BIN)/python -m pytest -m image test/image
 
 # Test the operator with only the libraries that are in the image (needs root).
 .PHONY: test-runtime
@@ -362,17 +362,32 @@ image-archive:
 buildah: $(TEST_ENV)
 	@command -v buildah >/dev/null || $(call apt,buildah runc)
 
-# Build BASE=localhost/homelab-autoscaler-base from Debian packages (needs root).
+# Build BASE=localhost/homelab-autoscaler-base from Debian packages, for this computer and PLATFORM (needs root).
 .PHONY: image-base
 image-base: buildah
-	@command -v mmdebstrap >/dev/null || $(call apt,mmdebstrap)
-	@$(AS_ROOT) hack/image/debian_base.sh localhost/homelab-autoscaler-base
+	@dpkg -s arch-test mmdebstrap >/dev/null 2>&1 || $(call apt,arch-test mmdebstrap)
+	@$(AS_ROOT) hack/image/debian_base.sh localhost/homelab-autoscaler-base '$(PLATFORM)'
 
-# Build the image, check its contents and run it in containerd (needs root).
-.PHONY: image-test
-image-test: image-archive servers
+.PHONY: containerd
+containerd: $(TEST_ENV)
 	@command -v ctr >/dev/null || $(call apt,containerd)
-	@$(IMAGE_TESTS) -k container
+
+# In the user namespace of hack/image/emulate.sh, a container on the host's network cannot mount /sys.
+OWN_NETWORK := unshare --net sh -c 'ip link set lo up && exec "$$@"' sh
+
+# Build the image, check its contents and run it in containerd (needs root and micromamba).
+.PHONY: image-test
+image-test: image-archive servers real-server containerd
+	@$(call IMAGE_TESTS,PLATFORM=$(PLATFORM) KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(OWN_NETWORK)) \
+		-k container $(ARGS)
+
+# Build the arm64 image and run a power cycle with it under emulation (needs root, micromamba and Linux 6.7).
+.PHONY: image-test-arm64
+image-test-arm64: buildah servers real-server containerd
+	@dpkg -s qemu-user-static >/dev/null 2>&1 || $(call apt,qemu-user-static)
+	@$(AS_ROOT) env PATH="$$PATH" MAKEFLAGS="$$MAKEFLAGS" hack/image/emulate.sh $(MAKE) --no-print-directory image-test \
+		ENGINE=buildah PLATFORM=linux/arm64 BUILD_FLAGS="--network=host $(BUILD_FLAGS)" \
+		ARGS="-k 'architecture or power_cycle' $(ARGS)"
 
 # Check that two builds with Buildah give the same image (needs root).
 .PHONY: image-twice

@@ -86,6 +86,22 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: make test PYTHON=python
 
+  arm64:
+    name: The arm64 image under emulation
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
+        with:
+          init-shell: none
+      - run: make image-test-arm64
+
   fuzz:
     name: Fuzzing
     runs-on: ubuntu-24.04

@@ -2,6 +2,7 @@
 
 import errno
 import json
+import os
 import re
 import subprocess
 import sys
@@ -84,6 +85,16 @@ def test_image_has_oci_labels_and_exposes_webhook_port(archive, container):
     assert re.fullmatch(r"[0-9a-f]{40}(-dirty)?", labels["revision"])
     assert container.run(*archive.config["Entrypoint"], "version").stdout.split()[1] == labels["version"]
     assert "9443/tcp" in archive.config["ExposedPorts"]
+
+
+def test_python_and_every_binary_have_the_requested_architecture(archive, container):
+    assert archive.platform == (os.environ.get("PLATFORM") or archive.platform)
+    machine, elf_machine = {"linux/amd64": ("x86_64", 62), "linux/arm64": ("aarch64", 183)}[archive.platform]
+    script = "import grpc, orjson, platform, pydantic_core; print(platform.machine())"
+    assert container.python(script).strip() == machine
+    binaries = dict(archive.elf_machines())
+    assert any("pydantic_core" in name for name in binaries)
+    assert [name for name, found in binaries.items() if found != elf_machine] == []
 
 
 def test_default_command_is_manager(container):

@@ -15,6 +15,7 @@ from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 from harness.cluster import HarnessCluster
+from harness.real_apiserver import real_assets
 from home_assistant_bridge import PASSWORDS, DocumentedBroker, Observer
 from installed.cluster import MANAGER_POD, MANAGER_USER, OPERATOR_NAMESPACE, ROOT, InstalledCluster, kubectl
 from sample_homelab import read_url
@@ -85,6 +86,18 @@ print(json.dumps({
 def job_environment(driver, settings, action):
     power_request = PowerRequest(action, (DriverStep(driver, settings),), 180)
     return {ENV_REQUEST: power_request.to_json(), ENV_UNSUSPEND_TOKEN: "lease/1/claim", ENV_MESSAGE_PATH: "/dev/null"}
+
+
+def start_manager(program, world, *flags):
+    kubeconfig = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
+    command = [
+        *("homelab-autoscaler", "manager", "--namespace=homelab-pools", "--metrics-address=", "--health-address="),
+        f"--kubeconfig={program.write_file('kubeconfig', kubeconfig)}",
+        f"--webhook-address=127.0.0.1:{world.webhook_port}",
+        f"--grpc-address=127.0.0.1:{world.grpc_port}",
+        *flags,
+    ]
+    return program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OPERATOR_NAMESPACE})
 
 
 def test_every_command_prints_help(program):
@@ -161,16 +174,8 @@ def test_wake_on_lan_sends_magic_packet(program):
 def test_manager_becomes_leader_serves_web_ui_and_exits_cleanly(program, tmp_path):
     with InstalledCluster(tmp_path) as world:
         world.kubectl("apply", "--namespace=homelab-pools", "-k", str(ROOT / "config" / "samples"))
-        kubeconfig = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
         web_address = f"127.0.0.1:{free_port()}"
-        command = [
-            *("homelab-autoscaler", "manager", "--namespace=homelab-pools", "--metrics-address=", "--health-address="),
-            f"--kubeconfig={program.write_file('kubeconfig', kubeconfig)}",
-            f"--webhook-address=127.0.0.1:{world.webhook_port}",
-            f"--grpc-address=127.0.0.1:{world.grpc_port}",
-            f"--web-address={web_address}",
-        ]
-        with program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OPERATOR_NAMESPACE}) as manager:
+        with start_manager(program, world, f"--web-address={web_address}") as manager:
             with world.autoscaler():
                 wait_flags = ("--for=jsonpath={.status.phase}", "--timeout=80s")
                 world.kubectl("wait", "--namespace=homelab-pools", "slot/rack-1", *wait_flags)
@@ -182,6 +187,31 @@ def test_manager_becomes_leader_serves_web_ui_and_exits_cleanly(program, tmp_pat
                 assert read_url(f"http://{web_address}/dashboard/static/{name}") == source.read_text()
             manager.terminate()
             assert manager.wait(60) == 0
+
+
+@pytest.mark.timeout(1200)
+def test_operator_and_jobs_in_containers_complete_a_power_cycle(container, tmp_path, monkeypatch):
+    assert real_assets(), "this test needs a real API server: run `make image-test`"
+    monkeypatch.setattr("kube_sandbox.podrunner.runtime.start_process", container.start_pod_process)
+    with InstalledCluster(tmp_path) as world:
+        pool = world.pool()
+        pool.create_group()
+        login = ("--from-literal=username=admin", "--from-literal=password=secret")
+        world.kubectl("create", "secret", "generic", "redfish", f"--namespace={pool.namespace}", *login)
+        power = {"redfish": {"address": world.bmc_url, "system": "mini", "secretName": "redfish"}}
+        world.add_hardware("mini")
+        pool.create_slot("mini", "node-mini", startupPodSpec=None, shutdownPodSpec=None, power=power)
+        with start_manager(container, world, "--job-priority-class=homelab-autoscaler-job") as manager:
+            pool.until("the operator has started", lambda: pool.slot("mini").status.phase, 300)
+            claim = pool.create_claim("mini")
+            pool.until("the machine is ready", lambda: pool.phase(claim) == "ready", 300)
+            pool.until("the Job has succeeded", lambda: any(job.status.succeeded for job in pool.jobs()))
+            assert world.power("mini") == "on"
+            pool.delete_claim(claim)
+            pool.until("the claim has ended", lambda: pool.phase(claim) in {"completed", "gone"}, 300)
+            manager.terminate()
+            assert manager.wait(60) == 0
+        assert (world.power("mini"), world.commands("mini")) == ("off", ["on", "off"])
 
 
 def test_home_assistant_bridge_connects_with_tls_and_executes_a_command(program, tmp_path):

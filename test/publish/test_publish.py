@@ -18,6 +18,10 @@ from homelab_autoscaler import package_version
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(3600)]
 
+MANIFEST_TYPES = (
+    "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, "
+    "application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
+)
 VERIFY_FLAGS = ("--insecure-ignore-tlog", "--allow-http-registry")
 
 
@@ -36,6 +40,14 @@ class Published:
 
     def reference(self, name):
         return f"{self.registry}/{name}:{package_version()}"
+
+    def get(self, resource):
+        """Return the digest and the JSON content of a manifest or blob of the image."""
+        host, _, path = self.registry.partition("/")
+        url = f"http://{host}/v2/{path}/homelab-autoscaler/{resource}"
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(urllib.request.Request(url, headers={"Accept": MANIFEST_TYPES})) as response:
+            return response.headers["Docker-Content-Digest"], json.load(response)
 
     def digests(self):
         return dict(line.split("=") for line in (self.folder / "digests.txt").read_text().splitlines())
@@ -77,12 +89,7 @@ def test_printed_command_installs_the_pushed_image_without_a_key(registry, tmp_p
         if body and body["kind"] == "Deployment"
         for container in body["spec"]["template"]["spec"]["containers"]
     }
-    host, _, path = published.registry.partition("/")
-    url = f"http://{host}/v2/{path}/homelab-autoscaler/manifests/{package_version()}"
-    accept = "application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json"
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(urllib.request.Request(url, headers={"Accept": accept})) as response:
-        digest = response.headers["Docker-Content-Digest"]
+    digest, _ = published.get(f"manifests/{package_version()}")
     assert containers["manager"] == f"{published.reference('homelab-autoscaler')}@{digest}"
     assert containers["cluster-autoscaler"].startswith("registry.k8s.io/")
     assert "@" not in containers["cluster-autoscaler"]
@@ -106,6 +113,21 @@ def test_image_has_a_signed_sbom(signed):
     statement = json.loads(base64.b64decode(envelope["payload"]))
     assert f"sha256:{statement['subject'][0]['digest']['sha256']}" == signed.digests()["image-digest"]
     assert "kubernetes" in {component["name"] for component in statement["predicate"]["components"]}
+
+
+def test_tag_has_one_image_for_each_requested_platform(signed):
+    requested = os.environ.get("PLATFORM") or {"x86_64": "linux/amd64", "aarch64": "linux/arm64"}[os.uname().machine]
+    digest, index = signed.get(f"manifests/{package_version()}")
+    images = []
+    # Docker pushes one platform without an index, and lists its attestations with the platform unknown/unknown.
+    for entry in index.get("manifests", [{"digest": digest}]):
+        _, manifest = signed.get(f"manifests/{entry['digest']}")
+        _, config = signed.get(f"blobs/{manifest['config']['digest']}")
+        assert entry.get("platform", config)["architecture"] == config["architecture"]
+        images += [config] * (config["os"] != "unknown")
+    assert ["{os}/{architecture}".format_map(image) for image in images] == requested.split(",")
+    libraries = {image["rootfs"]["diff_ids"][1] for image in images}
+    assert len(libraries) == len(images), "the build cache mixed up the platforms"
 
 
 def test_failed_image_push_stops_before_a_chart_is_packaged(registry, tmp_path):

@@ -10,6 +10,7 @@ class ImageArchive:
 
     Attributes:
         names: The image's tags.
+        platform: For example `linux/arm64`.
         config: The image's runtime configuration.
         digests: The digest of each layer, lowest layer first.
         layers: The tar entries of each layer by path, without directories.
@@ -22,6 +23,7 @@ class ImageArchive:
             self.description = json.load(image.extractfile(manifest["Config"]))
         self.names, self._members = manifest["RepoTags"], manifest["Layers"]
         self.config, self.digests = self.description["config"], self.description["rootfs"]["diff_ids"]
+        self.platform = "{os}/{architecture}".format_map(self.description)
         self.layers = [{entry.name: entry for entry in layer if not entry.isdir()} for layer in self._open_layers()]
 
     def _open_layers(self):
@@ -35,6 +37,13 @@ class ImageArchive:
         for layer in self._open_layers():
             layer.fileobj.seek(0)
             yield layer.fileobj.read()
+
+    def elf_machines(self):
+        """Yield the path and the ELF header's `e_machine` of each program and shared library."""
+        for layer in self._open_layers():
+            for entry in layer:
+                if entry.isfile() and (header := layer.extractfile(entry).read(20)).startswith(b"\x7fELF"):
+                    yield entry.name, int.from_bytes(header[18:], "little")
 
     def megabytes(self):
         """Return (uncompressed, compressed) megabytes for each layer."""

@@ -201,6 +201,11 @@ class HarnessCluster:
         spec = MachineSpec(machine, node, Behaviour(**timing), initially_on=on)
         self._cluster.call(lambda _: self._room.fleet.add(spec))
 
+    @property
+    def bmc_url(self) -> str:
+        """The URL of the BMC that controls all machines."""
+        return self._room.url
+
     def machine_without_slot(self, name: str) -> str:
         """Create a running machine that has a Node of the same name but no slot. Return the URL of its BMC."""
         spec = MachineSpec(name, NodeSpec(name), Behaviour(**_QUICK_MACHINE), initially_on=True)
