@@ -131,7 +131,7 @@ def main() -> None:
     builds = []
     for platform in options.platforms or [""]:
         builds.append(f"{image}-{platform.replace('/', '-') or 'native'}")
-        build(engine, builds[-1], [*flags, *[f"--platform={platform}"] * bool(platform)])
+        build(engine, builds[-1], platform, flags)
     if engine == "docker":
         digest = push_with_docker(image, builds)
     else:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import ast
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -109,12 +110,17 @@ def label_arguments() -> dict[str, str]:
     }
 
 
-def build(engine: str, image: str, flags: list[str]) -> None:
-    """Build the image into the engine's local store."""
+def build(engine: str, image: str, platform: str, flags: list[str]) -> None:
+    """Build the image into the engine's local store. An empty `platform` selects that of this computer."""
     if engine == "docker":
         engine_flags = ["--load", f"--build-arg=SOURCE_DATE_EPOCH={EPOCH}"]
     else:
         engine_flags = ["--layers", f"--timestamp={EPOCH}"]
+        # Buildah 1.28 does not define these arguments in FROM.
+        native = "linux/arm64" if os.uname().machine in {"aarch64", "arm64"} else "linux/amd64"
+        engine_flags += [f"--build-arg=BUILDPLATFORM={native}", f"--build-arg=TARGETPLATFORM={platform or native}"]
+    if platform:
+        engine_flags.append(f"--platform={platform}")
     labels = [f"--build-arg={name}={value}" for name, value in label_arguments().items()]
     with tempfile.TemporaryDirectory() as folder:
         secrets = [f"--secret=id={name},src={path}" for name, path in pip_secrets(Path(folder)).items()]
@@ -175,8 +181,7 @@ def main() -> None:
     engine = options.engine or working_engine()
     if platforms:
         check_platform(engine, platforms[0], flags)
-        flags.append(f"--platform={platforms[0]}")
-    build(engine, options.image, flags)
+    build(engine, options.image, platforms[0] if platforms else "", flags)
     if options.archive:
         save(engine, options.image, options.archive)
 
