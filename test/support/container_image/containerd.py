@@ -1,6 +1,7 @@
 """Runs the image in a private containerd, without a registry and with the restrictions that its pods have."""
 
 import contextlib
+import os
 import subprocess
 import tempfile
 import uuid
@@ -10,6 +11,7 @@ from container_image.runtime import ImageRuntime, scoped_process
 from kube_sandbox.podrunner.process import start_process
 from kube_sandbox.testing.sync import eventually
 
+IMAGE_USER = 65532
 CONFIG = """version = 2
 disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]
 """
@@ -22,9 +24,10 @@ class ContainerRuntime(ImageRuntime):
 
     def _run_command(self, name, command, variables, *mounts):
         flags = [
-            *("--rm", "--read-only", "--seccomp", "--net-host", "--cgroup=", f"--platform={self._platform}", *mounts),
+            *("--rm", "--read-only", "--seccomp", "--net-host", "--cgroup=", f"--platform={self._platform}"),
             "--mount=type=tmpfs,src=tmpfs,dst=/tmp,options=size=8m",
             f"--mount=type=bind,src={self.folder},dst={self.folder},options=rbind:ro",
+            *mounts,
             *(f"--env={key}={value}" for key, value in variables.items()),
         ]
         return [*self._ctr, "run", *flags, self._image, name, *command]
@@ -32,7 +35,8 @@ class ContainerRuntime(ImageRuntime):
     async def start_pod_process(self, argv, *, environment, directory, termination_log, **options):
         """Replace the sandbox's `start_process`, so that a simulated kubelet runs its pods in the image."""
         termination_log.touch()
-        termination_log.chmod(0o666)
+        for path in directory.parent.rglob("*"):  # The sandbox lets only the owner read a Secret's files.
+            os.chown(path, IMAGE_USER, IMAGE_USER)
         volumes = f"--mount=type=bind,src={directory.parent},dst={directory.parent},options=rbind:rw"
         variables = {key: value for key, value in environment.items() if key != "PATH"}
         command = self._run_command(uuid.uuid4().hex, argv, variables, volumes)
