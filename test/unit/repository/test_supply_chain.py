@@ -79,5 +79,5 @@ def test_image_installs_only_locked_or_locally_built_wheels():
 
 
 def test_base_image_is_a_build_argument():
-    stages = re.findall(r"^FROM (\S+)", (ROOT / "Dockerfile").read_text(encoding="utf-8"), re.MULTILINE)
+    stages = re.findall(r"^FROM (?:--\S+ )?(\S+)", (ROOT / "Dockerfile").read_text(encoding="utf-8"), re.MULTILINE)
     assert set(stages) == {"${BASE}", "scratch"}
