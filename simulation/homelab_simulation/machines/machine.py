@@ -172,7 +172,9 @@ class Machine:
         return CommandResult("accepted", acknowledged)
 
     def _is_in_commanded_state(self, command: str) -> bool:
-        """Return whether the machine is already in the commanded state, with no transition in progress."""
+        """Return whether the machine is already in the commanded state, so that the command has no effect."""
+        if command == "on" and self._power is Power.STOPPING:
+            return True  # The machine still has power, so the command does nothing and the shutdown continues.
         return self._pending_command is None and self.is_on == (command == "on")
 
     def press_button(self) -> CommandResult:
@@ -255,7 +257,6 @@ class Machine:
         if self._suspended:
             await self._resume()
             return
-        self._stop_os()  # The kubelet is still running if this `on` interrupted a shutdown.
         await self._boot()
 
     async def _resume(self) -> None:

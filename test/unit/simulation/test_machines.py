@@ -90,6 +90,19 @@ def test_power_on_during_boot_is_recorded_as_unchanged():
     run_scenario(body)
 
 
+def test_power_on_during_shutdown_is_lost():
+    async def body(clock, fleet):
+        await clock.advance(61)
+        fleet["m1"].command("off", "a")
+        await clock.advance(2)
+        fleet["m1"].command("on", "b")
+        await clock.advance(600)
+        assert fleet["m1"].power is Power.OFF
+        assert ledger_commands(fleet) == [("off", "a", "accepted"), ("on", "b", "unchanged")]
+
+    run_scenario(body, spec(initially_on=True))
+
+
 def test_power_off_during_boot_aborts_boot():
     async def body(clock, fleet):
         fleet["m1"].command("on", "a")
