@@ -206,7 +206,7 @@ def test_operator_and_jobs_in_containers_complete_a_power_cycle(container, tmp_p
             claim = pool.create_claim("mini")
             pool.until("the machine is ready", lambda: pool.phase(claim) == "ready", 300)
             pool.until("the Job has succeeded", lambda: any(job.status.succeeded for job in pool.jobs()))
-            assert world.power("mini") == "on"
+            assert world.power("mini") == "up"
             pool.delete_claim(claim)
             pool.until("the claim has ended", lambda: pool.phase(claim) in {"completed", "gone"}, 300)
             manager.terminate()

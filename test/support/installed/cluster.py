@@ -118,7 +118,10 @@ class InstalledCluster(HarnessCluster):
         if self._inspected:
             self._cluster.call(lambda plane: plane.server.on_decision(self._record_decision))
         self._pool = PoolClient(self.kubeconfig, POOLS_NAMESPACE, self.settings)
-        self.install()
+        with contextlib.ExitStack() as on_failure:
+            on_failure.push(self)  # Otherwise a real API server would keep running.
+            self.install()
+            on_failure.pop_all()
         return self
 
     def install(self) -> None:
