@@ -84,7 +84,8 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 faults: $(TEST_ENV) ## Run the scenarios with crashes, API errors and races (ARGS=--help for the options)
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python -m harness.faults.campaign $(ARGS)
 
-RUN_OFFLINE = $(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python
+# With exec, the SIGTERM that make forwards reaches the script, which then cleans up.
+RUN_OFFLINE = exec $(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)

@@ -21,6 +21,7 @@ from installed.cluster import ROOT
 from kube_sandbox.apimachinery.quantity import parse_quantity
 
 ARTIFACTS_DIR = ROOT / "build" / "e2e" / time.strftime("%Y%m%d-%H%M%S")
+ON_GUEST = "GUEST" in os.environ  # Set by `make e2e-vm`.
 ENVIRONMENT = pytest.StashKey[str]()
 SCENARIO_CONTEXT = pytest.StashKey[tuple]()
 
@@ -79,7 +80,7 @@ def installation(e2e_environment, cluster):
 def machines(installation, e2e_environment, cluster, power):
     """Two machines, or the one QEMU guest. Depends on `installation`, which first rejects a cluster that is in use."""
     found = [Machine(name, node, power, cluster, e2e_environment.exec_command) for name, node in power.nodes().items()]
-    if len(found) < 2 and "GUEST" not in os.environ:
+    if len(found) < 2 and not ON_GUEST:
         pytest.exit(f"{POWER_URL} lists {len(found)} machines: the scenarios need two", pytest.ExitCode.USAGE_ERROR)
     return found[:2]
 
@@ -112,7 +113,8 @@ def pool(request, empty_pool, installation, machines):
 
 @pytest.fixture
 def workload(pool, e2e_environment, cluster, capacity):
-    found = Workload(cluster, e2e_environment.image, capacity["cpu"])
+    # An emulated guest is very slow to compile a seccomp profile.
+    found = Workload(cluster, e2e_environment.image, capacity["cpu"], restricted=not ON_GUEST)
     found.create()
     yield found
     found.remove()

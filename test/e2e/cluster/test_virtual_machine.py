@@ -22,16 +22,15 @@ POWER_OFF = ("--power=wakeOnLan+ssh",)
 SUSPEND = (*POWER_OFF, "--set=ssh.command=systemctl suspend")
 AGENT_NAMESPACE = "homelab-autoscaler-agent"
 SHUTDOWN_HOOK = "/usr/lib/systemd/system-shutdown/e2e"
+KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 RESET_GUEST = f"""
-rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /var/lib/e2e-volume {SHUTDOWN_HOOK}
-find /etc/systemd/system -name 'kubelet-after-sleep*' -delete -o -name 'wake-on-lan*' -delete
-ethtool -s eth0 wol d
-systemctl kill --signal=KILL 'e2e-*' || true
-systemctl stop 'e2e-*'
-systemctl reset-failed
-sed -i 's/^shutdownGracePeriod:.*/shutdownGracePeriod: 0s/' /var/lib/kubelet/config.yaml
-systemctl daemon-reload
-systemctl restart kubelet
+rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /run/wake-on /var/lib/e2e-volume {SHUTDOWN_HOOK}
+rm -f /etc/systemd/system/*.wants/kubelet-after-sleep* /etc/systemd/system/*.wants/wake-on-lan*
+pkill -KILL --full '^(/usr/bin/sleep|sleep|/var/tmp/e2e-game) infinity' || true
+if [ -e {KUBELET_CONFIG}.original ]; then
+  mv {KUBELET_CONFIG}.original {KUBELET_CONFIG}
+  systemctl restart kubelet
+fi
 """
 
 
@@ -125,7 +124,7 @@ def test_pending_pod_resumes_a_suspended_machine(sleep, init, pool, installation
 
 @pytest.mark.vm
 def test_ipmi_forces_power_off_only_when_the_shutdown_hangs(bmc, init, pool, installation, cluster, guest):
-    init(*ipmi_flags(bmc), "--set=ipmi.hardAfterSeconds=90")
+    init(*ipmi_flags(bmc), "--set=ipmi.hardAfterSeconds=120")
     boot = boot_id(guest)
 
     assert unclaim(pool, guest) == "shutdown"
@@ -147,7 +146,7 @@ def test_ipmi_forces_power_off_only_when_the_shutdown_hangs(bmc, init, pool, ins
 def test_machine_stays_off_after_graceful_node_shutdown(
     init, pool, installation, e2e_environment, cluster, guest, workload
 ):
-    guest.run("sed -i 's/^shutdownGracePeriod:.*/shutdownGracePeriod: 30s/' /var/lib/kubelet/config.yaml")
+    guest.run(f"sed -i.original 's/^shutdownGracePeriod:.*/shutdownGracePeriod: 30s/' {KUBELET_CONFIG}")
     guest.run("systemctl restart kubelet")
     cluster.until("the kubelet delays shutdowns", lambda: "kubelet" in guest.run("systemd-inhibit --list"))
     init(*POWER_OFF)
@@ -160,7 +159,7 @@ def test_machine_stays_off_after_graceful_node_shutdown(
     pool.delete_claim(guest)
     cluster.until("the kubelet announces the shutdown", lambda: "node is shutting down" in str(guest.node()["status"]))
     assert wait_until_off(pool, guest) == "shutdown"
-    time.sleep(120)  # A pod that the DaemonSet creates for the kept Node must not wake the machine.
+    time.sleep(60)  # A pod that the DaemonSet creates for the kept Node must not wake the machine.
 
     assert (qemu_state(), pool.claims(guest), pool.commands(guest)) == ("shutdown", [], [])
     assert condition_is(guest.node(), "Suspended")

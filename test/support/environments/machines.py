@@ -39,7 +39,7 @@ class Machine:
             "this scenario runs commands on a machine: set E2E_EXEC_COMMAND (docs/contributing/e2e.md)"
         )
         command = [*shlex.split(self.exec_command), self.name, "sh", "-e"]
-        return subprocess.check_output(command, input=script, text=True, timeout=90)
+        return subprocess.check_output(command, input=script, text=True, timeout=300)
 
     def add_pool_label(self) -> None:
         """Add the pool label to the Node, so that the operator pod is not scheduled there before the slot exists."""

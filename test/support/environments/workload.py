@@ -23,7 +23,7 @@ def _on_node(name: str, operator: str = "In") -> dict:
 
 
 class Workload:
-    def __init__(self, cluster: KubectlCluster, image: str, cpu: str) -> None:
+    def __init__(self, cluster: KubectlCluster, image: str, cpu: str, *, restricted: bool = True) -> None:
         """Size each pod at 60% of `cpu`, which is the capacity of the smaller machine."""
         self._cluster = cluster
         self._container = {
@@ -31,7 +31,7 @@ class Workload:
             "image": image,
             "command": ["python", "-c", "import signal; signal.pause()"],
             "resources": {"requests": {"cpu": f"{int(parse_quantity(cpu) * 600)}m"}},
-            "securityContext": RESTRICTED_SECURITY_CONTEXT,
+            "securityContext": RESTRICTED_SECURITY_CONTEXT if restricted else {},
         }
 
     def create(self) -> None:
