@@ -102,7 +102,7 @@ class WakeOnLanDriver(Driver):
             self.context.transcript.note("would send to", address, "port", self._settings.port, "through", via)
 
     def power_on(self) -> None:
-        """Send packets until the machine is on the network, if that is visible. Stop if the Job is asked to terminate."""
+        """Send packets for as long as the machine may need them. Stop early if the Job is asked to terminate."""
         try:
             interfaces = list_interfaces()
         except OSError as error:

@@ -5,6 +5,7 @@ Each starts with a running guest that the operator cannot access, and adds it to
 
 import itertools
 import re
+import sys
 import time
 from datetime import datetime
 
@@ -247,7 +248,7 @@ def test_repeated_power_cycles_succeed(mode, init, pool, cluster, guest, workloa
         seconds = wake_with_pod(guest, workload)
         pool.until_ready(guest)
         with capsys.disabled():
-            print(f"\ncycle {cycle}, seconds until: {seconds}", end=" ", flush=True)
+            sys.stderr.write(f"\ncycle {cycle}, seconds until: {seconds}\n")
 
         assert (boot_id(guest) == boot) == (mode == "resume")
         assert (pool.commands(guest), failed_jobs(cluster)) == (["on"] * cycle, [])
