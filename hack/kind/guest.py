@@ -27,7 +27,7 @@ def create_network() -> None:
 
 
 def create_image_disk(node_image: str, image: str) -> None:
-    """Write containerd's directory, with `image` and the node image's own images. The guest would need minutes."""
+    """Write a disk for containerd with `image`, pause and kube-proxy. Importing them in the guest takes minutes."""
     load = "containerd -l fatal & until ctr version; do sleep 1; done; import-images; ctr -n k8s.io images import -"
     shell(f"""
         mkdir -p {STATE}/containerd
@@ -38,13 +38,13 @@ def create_image_disk(node_image: str, image: str) -> None:
     """)
 
 
-def boot(built: Path, console_log: Path) -> None:
-    """Start a copy of the guest that is in the directory `built`. Raises CalledProcessError."""
-    os.environ.update(GUEST=str(built), GUEST_MAC=MAC)
+def boot(directory: Path, console_log: Path) -> None:
+    """Start a copy of the guest that is in `directory`. Raises CalledProcessError."""
+    os.environ.update(GUEST=str(directory), GUEST_MAC=MAC)
     console_log.write_text("")
     (STATE / "console.log").symlink_to(console_log)
     (STATE / "ssh_config").write_text(
-        f'HostName {ADDRESS}\nIdentityFile "{built}/key"\nUserKnownHostsFile "{built}/known_hosts"\n'
+        f'HostName {ADDRESS}\nIdentityFile "{directory}/key"\nUserKnownHostsFile "{directory}/known_hosts"\n'
         "BatchMode yes\nConnectTimeout 60\nServerAliveInterval 30\nKexAlgorithms curve25519-sha256\n"
     )
     shell(f"""

@@ -72,8 +72,8 @@ enter_cgroups() {
   done
 }
 
-[ "$(id -u)" = 0 ] || fail "OFFLINE=1 creates namespaces and needs root: install sudo, or run it as root"
-command -v micromamba >/dev/null || fail "OFFLINE=1 installs Kubernetes with micromamba: put micromamba on the PATH"
+[ "$(id -u)" = 0 ] || fail "this command creates namespaces and needs root: install sudo, or run it as root"
+command -v micromamba >/dev/null || fail "this command installs Kubernetes with micromamba: put micromamba on the PATH"
 python=$1 vm=
 shift
 if [ "${1:-}" = --vm ]; then
@@ -82,7 +82,7 @@ if [ "${1:-}" = --vm ]; then
   [ "$(uname -m)" = x86_64 ] || fail "the guest needs an x86-64 computer, but this one is $(uname -m): use \`make e2e\`"
 fi
 "$python" -c 'import sys; sys.exit(sys.version_info[:2] != (3, 11))' ||
-  fail "OFFLINE=1 needs Python 3.11 in .venv: delete .venv and run make again with PYTHON=python3.11"
+  fail "this command needs Python 3.11 in .venv: delete .venv and run make again with PYTHON=python3.11"
 mkdir -p "$OFFLINE_CACHE"
 exec 9>"$OFFLINE_CACHE/lock"
 flock --nonblock 9 || fail "another run is using $OFFLINE_CACHE: wait for it, or set OFFLINE_CACHE to another directory"

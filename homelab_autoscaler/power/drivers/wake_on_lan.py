@@ -126,7 +126,7 @@ class WakeOnLanDriver(Driver):
             number += 1
 
     def _should_repeat(self, interfaces: Sequence[NetworkInterface], started_at: float) -> bool:
-        """Return whether there is time left, and the machine belongs to a local IPv4 network but is absent from it."""
+        """Return whether time is left, and the last address is in a local IPv4 subnet and does not respond."""
         address, now = self._settings.last_address, self.context.clock.monotonic()
         if now >= min(started_at + _REPEAT_SECONDS, self.context.deadline - _DEADLINE_MARGIN):
             return False

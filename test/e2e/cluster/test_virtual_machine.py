@@ -27,7 +27,7 @@ KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 RESET_GUEST = f"""
 rm -rf /home/autoscaler/.ssh /etc/sudoers.d/homelab-autoscaler /run/wake-on /var/lib/e2e-volume {SHUTDOWN_HOOK}
 rm -f /etc/systemd/system/*.wants/kubelet-after-sleep* /etc/systemd/system/*.wants/wake-on-lan*
-pkill -KILL --full '^(/usr/bin/sleep|sleep|/var/tmp/e2e-game) infinity' || true
+pkill -KILL --full '^(/usr/bin/sleep|sleep|/var/tmp/e2e-game) 1d' || true
 if [ -e {KUBELET_CONFIG}.original ]; then
   mv {KUBELET_CONFIG}.original {KUBELET_CONFIG}
   systemctl restart kubelet
@@ -48,7 +48,7 @@ def pool(empty_pool, installation, cluster, guest):
     guest.run(RESET_GUEST)
     cluster.kubectl("uncordon", guest.name)
     yield empty_pool
-    if guest.is_on() and empty_pool.slot(guest):
+    if guest.is_on() and empty_pool.slot(guest) and not cluster.items(RECLAIMS):
         installation.command("reclaim", guest.name, "--yes")  # It stays on, which saves the next scenario a boot.
     empty_pool.remove()
     cluster.delete(SECRETS)
@@ -61,7 +61,8 @@ def init(pool, installation, guest, tmp_path):
     def run(*flags):
         common = (f"--pool={GROUP}", "--autoscaling=wake-on-demand", f"--file={tmp_path / 'pool.yaml'}", "--apply")
         output = installation.command("init", guest.name, *common, *flags)
-        for block in re.findall(r"(?ms)^sudo sh .*?^EOF$", output):
+        if "--power=ipmi" not in flags:
+            (block,) = re.findall(r"(?ms)^sudo sh .*?^EOF$", output)
             assert guest.run(block) == "Setup complete.\n"
         pool.until_ready(guest)
 
@@ -112,7 +113,8 @@ def test_pending_pod_resumes_a_suspended_machine(sleep, init, pool, installation
     pool.until_ready(guest)
 
     assert boot_id(guest) == guest.node()["status"]["nodeInfo"]["bootID"] == boot
-    assert (guest.run("pidof kubelet") == kubelet) == (uid(guest.node()) == node) == (sleep == "keepNode")
+    assert (guest.run("pidof kubelet") == kubelet) == (sleep == "keepNode")
+    assert (uid(guest.node()) == node) == (sleep == "keepNode")
     # The guest has no NTP. It reads the time from its hardware clock, in whole seconds, at each boot and resume.
     assert time.time() - 5 < float(guest.run("date +%s.%N")) < time.time() + 5
     lease = cluster.get(f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{guest.name}")
@@ -134,7 +136,7 @@ def test_ipmi_forces_power_off_only_when_the_shutdown_hangs(bmc, init, pool, ins
     assert boot_id(guest) != boot
     assert bmc.verbs() == ["stop", "start"]
 
-    guest.run("systemd-run --unit=e2e-hang -p KillSignal=CONT -p TimeoutStopSec=infinity sleep infinity")
+    guest.run("systemd-run --collect --unit=e2e-hang -p KillSignal=CONT -p TimeoutStopSec=infinity sleep 1d")
     pool.delete_claim(guest)
     cluster.until("the kubelet has stopped", lambda: not guest.is_ready())
     assert qemu_state() == "running"
@@ -160,9 +162,10 @@ def test_machine_stays_off_after_graceful_node_shutdown(
     pool.delete_claim(guest)
     cluster.until("the kubelet announces the shutdown", lambda: "node is shutting down" in str(guest.node()["status"]))
     assert wait_until_off(pool, guest) == "shutdown"
-    time.sleep(60)  # A pod that the DaemonSet creates for the kept Node must not wake the machine.
+    time.sleep(60)  # The pod that the DaemonSet has created for the kept Node must not wake the machine.
 
     assert (qemu_state(), pool.claims(guest), pool.commands(guest)) == ("shutdown", [], [])
+    assert "Pending" in [pod["status"]["phase"] for pod in workload.pods("daemon")]
     assert condition_is(guest.node(), "Suspended")
     installation.doctor()
     wake_with_pod(guest, workload)
@@ -173,7 +176,7 @@ def test_machine_stays_off_after_graceful_node_shutdown(
 @pytest.mark.vm
 def test_inhibitor_blocks_the_shutdown_until_it_ends(init, pool, installation, cluster, guest):
     init(*POWER_OFF)
-    guest.run("systemd-run --unit=e2e-backup systemd-inhibit --what=shutdown --who=backup sleep infinity")
+    guest.run("systemd-run --collect --unit=e2e-backup systemd-inhibit --what=shutdown --who=backup sleep 1d")
     cluster.until("the inhibitor is active", lambda: "backup" in guest.run("systemd-inhibit --list"))
 
     pool.delete_claim(guest)
@@ -226,7 +229,7 @@ def test_agent_sees_a_program_start_through_process_events(init, pool, cluster, 
     cluster.until("the agent has subscribed", lambda: "watching kernel process events" in agent_log())
     assert not cluster.items(RECLAIMS)
 
-    guest.run("cp /bin/sleep /var/tmp/e2e-game; systemd-run --unit=e2e-game /var/tmp/e2e-game infinity")
+    guest.run("cp /bin/sleep /var/tmp/e2e-game; systemd-run --collect --unit=e2e-game /var/tmp/e2e-game 1d")
 
     (reclaim,) = cluster.until("the machine is reclaimed", lambda: cluster.items(RECLAIMS))
     cluster.until("the workload has stopped", lambda: not workload.running())
