@@ -334,8 +334,9 @@ lint-workflows: $(INSTALLED)-workflows
 test-kubernetes: chosen-server
 	@$(ON_CHOSEN) -n 2 --dist worksteal -k any_control_plane
 
+# Fuzz the parsers briefly (ARGS="--seconds=60 duration" for longer; needs Linux on x86-64).
 .PHONY: fuzz
-fuzz: $(TEST_ENV) $(INSTALLED)-fuzz ## Fuzz the parsers briefly (ARGS="--seconds=60 duration" for longer; needs Linux on x86-64)
+fuzz: $(TEST_ENV) $(INSTALLED)-fuzz
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python test/fuzz/run.py $(ARGS)
 
 BENCH ?= cli kopf reclaim fleet wake pods request rollout week home
