@@ -32,9 +32,12 @@ PACKET_COUNT: Final = 3
 _PACKET_INTERVAL: Final = 1.0
 _REPEAT_SECONDS: Final = 120.0
 """A card ignores packets until the shutdown has ended. After it stops the network, systemd can wait 90 seconds more."""
-_STALE_ARP_SECONDS: Final = 12.0
-"""Until this long after the first packet, the ARP table can still have the entry from before the power-off."""
+_STALE_ARP_SECONDS: Final = 55.0
+"""Linux trusts an ARP entry for up to 45 seconds, and needs 8 more to notice that its host has gone. See arp(7)."""
+_PROBED_PORTS: Final = (22, 10250)
+"""A node's firewall usually allows SSH or the kubelet."""
 _DEADLINE_MARGIN: Final = 5.0
+"""One more round of probes and its packet take this long."""
 _LIMITED_BROADCAST: Final = "255.255.255.255"
 _POINT_TO_POINT_PREFIX: Final = 31
 """Networks with this prefix length or longer have no broadcast address."""
@@ -131,7 +134,9 @@ class WakeOnLanDriver(Driver):
         if now >= min(started_at + _REPEAT_SECONDS, self.context.deadline - _DEADLINE_MARGIN):
             return False
         subnets = (subnet for link in interfaces if link.up for subnet in _addresses_in_subnet(link, address))
-        if not any(isinstance(subnet, IPv4Interface) for subnet in subnets) or answers_tcp(address):
+        if not any(isinstance(subnet, IPv4Interface) for subnet in subnets):
+            return False
+        if any(answers_tcp(address, port) for port in _PROBED_PORTS):
             return False
         return now < started_at + _STALE_ARP_SECONDS or not lookup_mac(address, self.context.clock)
 

@@ -169,10 +169,10 @@ _ARP_ATTEMPTS: Final = 6
 _ARP_REPLY_WAIT_SECONDS: Final = 0.5
 
 
-def answers_tcp(address: str) -> bool:
+def answers_tcp(address: str, port: int) -> bool:
     """Return whether a host accepts or resets a TCP connection. A host with a firewall may do neither."""
     try:
-        socket.create_connection((address, _DISCARD_PORT), _ARP_REPLY_WAIT_SECONDS).close()
+        socket.create_connection((address, port), _ARP_REPLY_WAIT_SECONDS).close()
     except OSError as error:
         return isinstance(error, ConnectionRefusedError)
     return True

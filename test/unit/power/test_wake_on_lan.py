@@ -109,9 +109,9 @@ def test_packets_are_repeated_until_the_machine_is_on_the_network(
 ):
     clock, driver = VirtualClock(), "homelab_autoscaler.power.drivers.wake_on_lan"
     monkeypatch.setattr(f"{driver}.list_interfaces", lambda: HOST)
-    monkeypatch.setattr(f"{driver}.answers_tcp", lambda _: clock.now >= tcp_from)
+    monkeypatch.setattr(f"{driver}.answers_tcp", lambda *_: clock.now >= tcp_from)
     # At first, the ARP table has a stale entry.
-    monkeypatch.setattr(f"{driver}.lookup_mac", lambda *_: None if 10 < clock.now < arp_from else MAC)
+    monkeypatch.setattr(f"{driver}.lookup_mac", lambda *_: None if 53 < clock.now < arp_from else MAC)
     assert wake(card, clock, timeout=timeout, lastAddress=address)[0] is ExitCode.DONE
     assert len(received_packets(card)) == last_packet_at + 1
 
