@@ -10,8 +10,6 @@ validation:
   absolute_links: warn
   unrecognized_links: warn
   anchors: warn
-# The tables of requirements are for test authors. contributing/testing.md links to them.
-not_in_nav: /contributing/requirements/
 plugins: [meta, search]
 
 theme:
@@ -46,6 +44,8 @@ nav:
       - getting-started/demo.md
       - getting-started/tutorial.md
       - getting-started/install.md
+  - Use cases:
+      - use-cases/ollama.md
   - Concepts:
       - concepts/index.md
       - concepts/machine-status.md
@@ -74,13 +74,8 @@ nav:
           - guides/power/pod-networks.md
           - guides/power/shared-devices.md
       - Request machines:
-          - guides/cluster-autoscaler.md
           - guides/wake-on-demand.md
-          - guides/ollama.md
-          - guides/choose-autoscaling.md
           - guides/schedules.md
-          - guides/schedule-providers.md
-          - guides/workload-clusters.md
           - guides/reclaim.md
           - guides/reclaim-agent.md
           - guides/boot-throttling.md
@@ -100,13 +95,18 @@ nav:
           - guides/pools-chart.md
           - guides/kustomize.md
           - guides/migrate-to-helm.md
-          - guides/migrate-from-5-spot.md
-          - guides/migrate-from-homelab-autoscaler.md
           - guides/image.md
           - guides/maintenance.md
           - guides/maintenance-wake.md
           - guides/upgrade.md
           - guides/uninstall.md
+  - Cluster Autoscaler, Cluster API and 5-Spot:
+      - integrations/cluster-autoscaler.md
+      - integrations/choose-autoscaling.md
+      - integrations/schedule-providers.md
+      - integrations/workload-clusters.md
+      - integrations/migrate-from-5-spot.md
+      - integrations/migrate-from-homelab-autoscaler.md
   - Security:
       - security/threat-model.md
       - security/hardening.md

@@ -1,5 +1,5 @@
 # Apply this in a workload cluster, not in the operator's cluster. It installs the reclaim agent, and a ServiceAccount
-# with only the permissions that the operator needs there. See docs/guides/workload-clusters.md.
+# with only the permissions that the operator needs there. See docs/integrations/workload-clusters.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

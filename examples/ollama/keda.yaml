@@ -1,4 +1,4 @@
-# Scales Ollama between zero and one replica. See docs/guides/ollama.md.
+# Scales Ollama between zero and one replica. See docs/use-cases/ollama.md.
 # Create the InterceptorRoute first, because the ScaledObject refers to it.
 apiVersion: http.keda.sh/v1beta1
 kind: InterceptorRoute

@@ -1,4 +1,4 @@
-# Ollama with one GPU, and a volume for its models. See docs/guides/ollama.md.
+# Ollama with one GPU, and a volume for its models. See docs/use-cases/ollama.md.
 apiVersion: v1
 kind: Namespace
 metadata:

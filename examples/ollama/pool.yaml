@@ -1,4 +1,4 @@
-# The pool of the GPU machine. See docs/guides/ollama.md.
+# The pool of the GPU machine. See docs/use-cases/ollama.md.
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Group
 metadata:

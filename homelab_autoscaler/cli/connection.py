@@ -249,7 +249,7 @@ def _warn_about_upstream_crds(client: Client, namespace: str | None) -> None:
             warn(
                 f"the CRD {NodeReclaim.resource.group_resource} is missing, so this operator cannot run. The installed "
                 f"CRDs are probably those of homecluster-dev/homelab-autoscaler. {APPLY_CRDS_HINT} See "
-                "docs/guides/migrate-from-homelab-autoscaler.md."
+                "docs/integrations/migrate-from-homelab-autoscaler.md."
             )
 
 

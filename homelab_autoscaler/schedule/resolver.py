@@ -2,7 +2,7 @@
 
 The schedule controller stores the answer in `status.spotSchedule` before it acts. All other components read only that
 field. Schedule providers are untrusted, are read only by watch, and are never written here.
-See docs/guides/schedule-providers.md.
+See docs/integrations/schedule-providers.md.
 """
 
 from __future__ import annotations

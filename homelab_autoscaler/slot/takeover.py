@@ -20,7 +20,7 @@ TAKEOVER: Final = "Takeover"
 """The reason of the Waiting condition while the operator cannot take a slot over."""
 MOVE_HINT: Final = (
     "Move the pools and their Secrets with `homelab-autoscaler manifests migrate`, as described in "
-    "docs/guides/migrate-from-homelab-autoscaler.md."
+    "docs/integrations/migrate-from-homelab-autoscaler.md."
 )
 """The fix for inherited slots in the operator's namespace."""
 

@@ -25,7 +25,7 @@ from homelab_simulation.clusterapi import ClusterApi
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(500), pytest.mark.exhaustive]
 
-STOP, DELETE_POLICY, INSTALL, _ = code_blocks("guides/migrate-from-5-spot.md", "sh", nested=True)
+STOP, DELETE_POLICY, INSTALL, _ = code_blocks("integrations/migrate-from-5-spot.md", "sh", nested=True)
 KINDS = ClusterApi("v1beta2").kinds
 CLUSTER, MACHINE, BOOTSTRAP, CHASSIS = (
     model_for(ResourceInfo(kind.group, kind.version, kind.kind, kind.plural))

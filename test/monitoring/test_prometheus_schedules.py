@@ -124,7 +124,7 @@ def test_query_gives_a_value_only_for_one_fresh_finite_sample(server, query, spe
 
 def test_documented_queries_are_valid(server):
     documents = [
-        body for text in code_blocks("guides/schedule-providers.md", "yaml") for body in yaml.safe_load_all(text)
+        body for text in code_blocks("integrations/schedule-providers.md", "yaml") for body in yaml.safe_load_all(text)
     ]
     specs = [spec for body in documents if "query" in (spec := body.get("spec", body))]
     assert len(specs) == 4

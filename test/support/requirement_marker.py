@@ -1,4 +1,4 @@
-"""A pytest plugin that links tests to the requirements in the documentation.
+"""A pytest plugin that links tests to requirements.
 
 A requirement is a row of a Markdown table whose first column is `ID`. A test refers to it with
 `@pytest.mark.requirement("ID", ...)`, and `pytest --requirement ID` runs those tests. See docs/contributing/testing.md.
@@ -19,10 +19,10 @@ _FILES = pytest.StashKey[set[Path]]()
 
 
 def documented_ids(root: Path = ROOT) -> list[str]:
-    """Return the ID of every requirement under docs/, including duplicates."""
+    """Return the ID of every requirement under test/requirements/ and docs/, including duplicates."""
     return [
         row.split("|")[1].strip()
-        for page in sorted((root / "docs").rglob("*.md"))
+        for page in sorted([*root.glob("test/requirements/*.md"), *root.glob("docs/**/*.md")])
         for rows in _TABLE.findall(page.read_text("utf-8"))
         for row in rows.splitlines()
     ]
@@ -65,12 +65,12 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "requirement(*ids): the test checks these requirements from the tables in docs/")
+    config.addinivalue_line("markers", "requirement(*ids): the test checks these requirements")
     if requested := config.getoption("requirement"):
         if unknown := sorted(set(requested) - set(documented_ids(config.rootpath))):
             raise pytest.UsageError(
-                f"--requirement {', '.join(unknown)}: no table under docs/ has this ID. "
-                "Use a value from the ID column of a page such as docs/contributing/requirements/claims.md."
+                f"--requirement {', '.join(unknown)}: no table has this ID. "
+                "Use a value from the ID column of a page such as test/requirements/claims.md."
             )
         files = files_by_requirement(config.rootpath)
         config.stash[_FILES] = {path for requirement_id in requested for path in files.get(requirement_id, ())}

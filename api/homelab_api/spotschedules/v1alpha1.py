@@ -1,7 +1,7 @@
 """spotschedules.5spot.finos.org/v1alpha1: the schedule providers that the operator includes.
 
 A schedule provider reports in `status.active` whether the ScheduledMachines that refer to it should have their machine.
-See docs/guides/schedule-providers.md.
+See docs/integrations/schedule-providers.md.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 # Lets the operator manage the nodes of Cluster API machines in other clusters. Requires the component cluster-api.
 # The operator can then read every Secret whose name it knows. To restrict that, add `resourceNames` to the ClusterRole,
-# as docs/guides/workload-clusters.md shows.
+# as docs/integrations/workload-clusters.md shows.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

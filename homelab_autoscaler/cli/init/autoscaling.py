@@ -65,7 +65,7 @@ def autoscaling_warnings(choice: Autoscaling | None, *, has_cluster_autoscaler: 
     if choice in {Autoscaling.CLUSTER_AUTOSCALER, Autoscaling.BOTH} and not has_cluster_autoscaler:
         yield (
             "No running Cluster Autoscaler was found. Install it with the Helm value clusterAutoscaler.enabled=true, "
-            "or connect your own. See docs/guides/cluster-autoscaler.md."
+            "or connect your own. See docs/integrations/cluster-autoscaler.md."
         )
     if choice is Autoscaling.NONE and has_cluster_autoscaler:
         yield (

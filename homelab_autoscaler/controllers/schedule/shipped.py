@@ -2,7 +2,7 @@
 
 Each reconcile makes at most one write, to the object's own status, so a crash leaves nothing unfinished.
 The controllers also write in a dry run, because the operator needs the status to report what a ScheduledMachine
-would do. See docs/guides/schedule-providers.md.
+would do. See docs/integrations/schedule-providers.md.
 """
 
 from __future__ import annotations

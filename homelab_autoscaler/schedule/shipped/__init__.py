@@ -1,1 +1,1 @@
-"""The schedule providers that ship with the operator. See docs/guides/schedule-providers.md."""
+"""The schedule providers that ship with the operator. See docs/integrations/schedule-providers.md."""

@@ -1,7 +1,7 @@
 """Claims that outlive their machines, and machines that outlive their claims.
 
 Reproduces bug reports of other projects. See "Leaked claims and machines" and "Stuck finalizers" in
-docs/contributing/requirements/field-reports.md.
+test/requirements/field-reports.md.
 """
 
 import pytest

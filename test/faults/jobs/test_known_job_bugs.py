@@ -1,6 +1,6 @@
 """Power Jobs that lose their pod, never finish or have no safe node to run on.
 
-Reproduces bug reports of other projects. See "Jobs" in docs/contributing/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "Jobs" in test/requirements/field-reports.md.
 """
 
 import pytest

@@ -1,6 +1,6 @@
 """A user who can edit a slot must not gain privileges through its Jobs.
 
-Reproduces bug reports of other projects. See "Privilege escalation" in docs/contributing/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "Privilege escalation" in test/requirements/field-reports.md.
 """
 
 import pytest

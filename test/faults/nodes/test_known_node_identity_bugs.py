@@ -1,7 +1,7 @@
 """Reused node names, and foreign or duplicate provider IDs.
 
 Reproduces bug reports of other projects. See "Provider IDs" and "Node identity" in
-docs/contributing/requirements/field-reports.md.
+test/requirements/field-reports.md.
 """
 
 import pytest

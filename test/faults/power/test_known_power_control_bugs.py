@@ -1,7 +1,7 @@
 """Power commands that are ignored, repeated, delayed or wrongly reported as successful.
 
 Reproduces bug reports of other projects. See "Observed power state", "Conflicting power commands" and "Wake-on-LAN and
-BMCs" in docs/contributing/requirements/field-reports.md.
+BMCs" in test/requirements/field-reports.md.
 """
 
 from datetime import datetime, timedelta

@@ -1,7 +1,7 @@
 """Forced pod removal on nodes with attached storage. Runs on virtual time.
 
 Reproduces bug reports of other projects. See "Forced pod deletion and storage" in
-docs/contributing/requirements/field-reports.md.
+test/requirements/field-reports.md.
 """
 
 import json

@@ -1,7 +1,7 @@
 """Clock skew, clock jumps, reconcile hot loops and timers across restarts.
 
 Reproduces bug reports of other projects. See "Wrong clocks" and "Busy loops" in
-docs/contributing/requirements/field-reports.md.
+test/requirements/field-reports.md.
 """
 
 from datetime import timedelta

@@ -1,7 +1,7 @@
 """API throttling, unresponsive machines and power outages.
 
 Reproduces bug reports of other projects. See "API throttling", "Mass failures", "Interaction with Cluster Autoscaler"
-and "Webhook outages" in docs/contributing/requirements/field-reports.md.
+and "Webhook outages" in test/requirements/field-reports.md.
 """
 
 import pytest

@@ -1,7 +1,7 @@
 """Stale caches, missed watch events and crashes between two writes.
 
 Reproduces bug reports of other projects. See "Missed watch events", "Stale caches" and "Crashes between writes" in
-docs/contributing/requirements/field-reports.md.
+test/requirements/field-reports.md.
 
 These tests hold back all events of a kind while reconciles continue. That is harsher than production, where a reconcile
 waits until the cache contains the operator's own writes.

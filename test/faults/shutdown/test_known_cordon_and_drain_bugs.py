@@ -1,7 +1,7 @@
 """Orphaned cordons, stale locks and drains that never end.
 
 Reproduces bug reports of other projects. See "Locks", "Cordons" and "Blocked drains" in
-docs/contributing/requirements/field-reports.md.
+test/requirements/field-reports.md.
 """
 
 from datetime import timedelta

@@ -1,6 +1,6 @@
 """A GitOps tool and the operator must not overwrite each other's fields.
 
-Reproduces bug reports of other projects. See "GitOps conflicts" in docs/contributing/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "GitOps conflicts" in test/requirements/field-reports.md.
 """
 
 import pytest

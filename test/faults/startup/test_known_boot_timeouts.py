@@ -1,6 +1,6 @@
 """Boots that end near or after their deadline.
 
-Reproduces bug reports of other projects. See "Boot timeouts" in docs/contributing/requirements/field-reports.md.
+Reproduces bug reports of other projects. See "Boot timeouts" in test/requirements/field-reports.md.
 """
 
 import pytest

@@ -11,11 +11,11 @@ TEST_NAME = re.compile(r"\b(?:test_\w+|Test[A-Z]\w+)")
 
 def test_every_requirement_has_a_test_and_every_marker_has_a_requirement():
     ids, files = Counter(documented_ids()), files_by_requirement()
-    assert ids, "no table under docs/ has an ID column"
+    assert ids, "no table has an ID column"
     assert [one for one, count in ids.items() if count > 1] == [], "these IDs are used twice: renumber the new rows"
     assert sorted(ids.keys() - files.keys()) == [], "these requirements have no test: add pytest.mark.requirement"
     unknown = {one: files[one] for one in files.keys() - ids.keys()}
-    assert unknown == {}, "no table under docs/ has these IDs: correct the markers or add the rows"
+    assert unknown == {}, "no table has these IDs: correct the markers or add the rows"
 
 
 def test_documentation_does_not_name_tests():
@@ -31,7 +31,7 @@ def test_documentation_does_not_name_tests():
 
 
 PROJECT = {
-    "docs/rules.md": "| ID | Rule |\n|---|---|\n| A-1 | one |\n| A-10 | ten |\n| A-2 | two |\n",
+    "test/requirements/rules.md": "| ID | Rule |\n|---|---|\n| A-1 | one |\n| A-10 | ten |\n| A-2 | two |\n",
     "test/test_unrelated.py": "raise RuntimeError('this file must not be imported')\n",
     "test/test_module.py": "import pytest\npytestmark = [pytest.mark.requirement('A-2')]\ndef test_module(): ...\n",
     "test/test_mixed.py": (
@@ -57,4 +57,4 @@ def test_requirement_option_runs_only_the_marked_tests(run_pytest, ids, expected
 def test_requirement_option_rejects_an_unknown_id(run_pytest):
     result = run_pytest("requirement_marker", PROJECT, "--requirement=A-3")
     assert result.returncode == pytest.ExitCode.USAGE_ERROR
-    assert "--requirement A-3: no table under docs/ has this ID" in result.stderr
+    assert "--requirement A-3: no table has this ID" in result.stderr

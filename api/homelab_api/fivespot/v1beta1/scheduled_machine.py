@@ -2,7 +2,7 @@
 
 The kind comes from finos/5-spot, and its fields keep their names, types and defaults. The schema adds size limits. The
 webhook and the controller do the remaining validation, and an invalid object can always be disabled, deleted and
-finalized. See docs/design/schedules.md, and docs/guides/migrate-from-5-spot.md for the differences.
+finalized. See docs/design/schedules.md, and docs/integrations/migrate-from-5-spot.md for the differences.
 """
 
 from __future__ import annotations
