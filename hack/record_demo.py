@@ -1,6 +1,6 @@
 """Record the screenshots for docs/getting-started/demo.md by running the demo in a pseudo-terminal.
 
-Run it without arguments. It writes demo.svg (while the machines are ready) and demo-summary.svg to docs/images.
+Run it without arguments. It writes demo.svg (while the pod runs) and demo-summary.svg to docs/images.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from rich.text import Text
 
 IMAGES = Path(__file__).resolve().parent.parent / "docs" / "images"
 COLUMNS, LINES = 112, 44
-SCREENSHOT_TRIGGER = "The machines are ready"
+SCREENSHOT_TRIGGER = "The pod is running"
 
 
 def main() -> int:
@@ -50,8 +50,8 @@ def main() -> int:
             break
         stream.feed(data)
         screen_text = "\n".join(screen.display)
-        both_machines_busy = screen_text.count(" Ready ") == screen_text.count("1 pod") == 2
-        if not captured and SCREENSHOT_TRIGGER in screen_text and both_machines_busy:
+        shows_pod = " Ready " in screen_text and "1 pod" in screen_text
+        if not captured and SCREENSHOT_TRIGGER in screen_text and shows_pod:
             captured = True
             save_screenshot(screen, "demo.svg", "homelab-autoscaler demo")
     code = demo.wait()

@@ -13,9 +13,9 @@ import time
 from pathlib import Path
 
 from bench_fleet import FleetBenchmark
+from observed.cluster import POOL_NAMESPACE
 from observed.table import report
 
-from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
 
 RUNS = 11
@@ -29,7 +29,7 @@ def main() -> None:
         report(f"{flag}, median", median_seconds(runs, flag), 0.3, "s")
     with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
         FleetBenchmark(MACHINES, Path(name), children).start()
-        seconds = median_seconds(runs, "status", f"--kubeconfig={name}/kubeconfig", f"--namespace={pool.NAMESPACE}")
+        seconds = median_seconds(runs, "status", f"--kubeconfig={name}/kubeconfig", f"--namespace={POOL_NAMESPACE}")
     report(f"status, {MACHINES} machines, median", seconds, 1, "s")
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 import grpc
 from observed.cluster import (
     GRPC_FLAGS,
+    POOL_NAMESPACE,
     ObservedCluster,
     build_slot,
     is_counted_write,
@@ -141,12 +142,12 @@ class FleetBenchmark(ObservedCluster):
             body = pool.group(self.size, 1.0)
             body["metadata"]["name"] = group(index)
             body["spec"]["adoptRunningMachines"] = True
-            self.client.create_json(Group, body, pool.NAMESPACE)
+            self.client.create_json(Group, body, POOL_NAMESPACE)
         for index in range(self.size):
-            self.client.create_json(Node, build_slot(slot(index), group(index % self.groups)), pool.NAMESPACE)
+            self.client.create_json(Node, build_slot(slot(index), group(index % self.groups)), POOL_NAMESPACE)
 
     def _settled(self) -> bool:
-        phases = [str(found.status.phase) for found in self.client.list(Node, pool.NAMESPACE).items]
+        phases = [str(found.status.phase) for found in self.client.list(Node, POOL_NAMESPACE).items]
         on = len(range(0, self.size, self.every))
         return sorted(phases) == sorted(["ready"] * on + ["off"] * (self.size - on))
 
@@ -188,8 +189,8 @@ class FleetBenchmark(ObservedCluster):
             )
             # Find the slot in the write log. Listing all claims would load the API server during the measurement.
             created = next(write for write in self.writes(revision, "nodeclaims") if write["verb"] == "create")
-            name = self.client.get(NodeClaim, created["name"], pool.NAMESPACE).slot_name
-            until(lambda name=name: str(self.client.get(Node, name, pool.NAMESPACE).status.phase) == "ready", every=0.2)
+            name = self.client.get(NodeClaim, created["name"], POOL_NAMESPACE).slot_name
+            until(lambda name=name: str(self.client.get(Node, name, POOL_NAMESPACE).status.phase) == "ready", every=0.2)
             startups.append(self._collect_timings(name, write_time(created), revision))
         return startups
 

@@ -15,7 +15,7 @@ from string import Template
 from typing import TYPE_CHECKING
 
 import yaml
-from observed.cluster import build_slot, real_cluster, until
+from observed.cluster import POOL_NAMESPACE, build_slot, real_cluster, until
 from observed.table import report
 
 from homelab_api import names
@@ -45,7 +45,7 @@ def create_pool(client: Client) -> None:
     """Create a pool of running machines."""
     group = pool.group(NODES, 1.0)
     group["spec"] |= {"adoptRunningMachines": True, "wakeOnDemand": WAKE_ON_DEMAND}
-    client.create_json(Group, group, pool.NAMESPACE)
+    client.create_json(Group, group, POOL_NAMESPACE)
     capacity = {"cpu": "16", "memory": "64Gi", "pods": "110"}
     status = {"capacity": capacity, "allocatable": capacity, "conditions": [{"type": "Ready", "status": "True"}]}
     for name in map(pool.slot_name, range(NODES)):
@@ -53,22 +53,22 @@ def create_pool(client: Client) -> None:
         client.create_json(CoreNode, {"metadata": {"name": name, "labels": labels}, "status": status}, None)
         # The API server adds the not-ready taint to a new node.
         client.patch(CoreNode, name, None, MergePatch({"spec": {"taints": None}}))
-        client.create_json(Node, build_slot(name), pool.NAMESPACE)
+        client.create_json(Node, build_slot(name), POOL_NAMESPACE)
 
 
 def create_pod(client: Client, number: int) -> Pod:
     """Create a pod and report it as running, as a kubelet would."""
     values = {"number": f"{number:05}", "app": 100 + number // (PODS // APPS), "node": pool.slot_name(number % NODES)}
     body = json.loads(POD.substitute(values))
-    return client.patch_status(client.create_json(Pod, body, pool.NAMESPACE), body["status"])
+    return client.patch_status(client.create_json(Pod, body, POOL_NAMESPACE), body["status"])
 
 
 def wait_for_pods(cluster: ObservedCluster) -> None:
     """Wait until the operator has synced its watches and judged every machine."""
 
     def is_judged() -> bool:
-        claims = cluster.client.list(NodeClaim, pool.NAMESPACE).items
-        has_synced = cluster.client.get(Group, pool.GROUP, pool.NAMESPACE).status.wake_on_demand is not None
+        claims = cluster.client.list(NodeClaim, POOL_NAMESPACE).items
+        has_synced = cluster.client.get(Group, pool.GROUP, POOL_NAMESPACE).status.wake_on_demand is not None
         return has_synced and sum(claim.condition(ClaimCondition.IDLE) is not None for claim in claims) == NODES
 
     until(is_judged, every=1)
@@ -77,9 +77,9 @@ def wait_for_pods(cluster: ObservedCluster) -> None:
 
 def relist(cluster: ObservedCluster, *, restart: bool = False) -> None:
     """Make the operator drop its watch of pods and start a new one, as it does after an error."""
-    change_group = partial(cluster.client.patch, Group, pool.GROUP, pool.NAMESPACE)
+    change_group = partial(cluster.client.patch, Group, pool.GROUP, POOL_NAMESPACE)
     change_group(MergePatch({"spec": {"wakeOnDemand": None}}))
-    until(lambda: cluster.client.get(Group, pool.GROUP, pool.NAMESPACE).status.wake_on_demand is None, every=0.5)
+    until(lambda: cluster.client.get(Group, pool.GROUP, POOL_NAMESPACE).status.wake_on_demand is None, every=0.5)
     if restart:
         cluster.children.stop_named("manager")
         cluster.start_manager()
@@ -91,7 +91,7 @@ def churn(cluster: ObservedCluster, pods: list[Pod]) -> float:
     """Replace pods at a steady rate, and return the operator's CPU use in percent of one core."""
     cpu, started = cluster.cpu_seconds(), time.monotonic()
     for number, pod in enumerate(pods[: CHURN_SECONDS * REPLACED_PER_SECOND]):
-        cluster.client.delete(Pod, pod.name, pool.NAMESPACE, grace_period=0)
+        cluster.client.delete(Pod, pod.name, POOL_NAMESPACE, grace_period=0)
         create_pod(cluster.client, PODS + number)
         time.sleep(max(0, started + (number + 1) / REPLACED_PER_SECOND - time.monotonic()))
     return 100 * (cluster.cpu_seconds() - cpu) / (time.monotonic() - started)

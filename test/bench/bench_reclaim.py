@@ -13,7 +13,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from observed.cluster import ObservedCluster, until
+from observed.cluster import POOL_NAMESPACE, ObservedCluster, until
 from observed.table import percentile, report
 
 from homelab_api import names
@@ -89,12 +89,12 @@ class ReclaimBenchmark(ObservedCluster):
     def _set_up_workstation(self) -> None:
         """Create a permanently scheduled workstation with a workload, and start the operator."""
         self.client.create_json(Namespace, {"metadata": {"name": names.AGENT_NAMESPACE}}, None)
-        self.client.create_json(Group, workstation.group(), pool.NAMESPACE)
+        self.client.create_json(Group, workstation.group(), POOL_NAMESPACE)
         bmc = json.loads((self.directory / "sandbox.json").read_text())["bmc"]
-        self.client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
-        self.client.create_json(Node, workstation.slot(bmc), pool.NAMESPACE)
-        self.client.create_json(ScheduledMachine, workstation.always_on_schedule(str(self._game)), pool.NAMESPACE)
-        self.client.create_json(workstation.Deployment, workstation.workload(PODS), pool.NAMESPACE)
+        self.client.create_json(Secret, pool.credentials(), POOL_NAMESPACE)
+        self.client.create_json(Node, workstation.slot(bmc), POOL_NAMESPACE)
+        self.client.create_json(ScheduledMachine, workstation.always_on_schedule(str(self._game)), POOL_NAMESPACE)
+        self.client.create_json(workstation.Deployment, workstation.workload(PODS), POOL_NAMESPACE)
         self.start_manager("--grpc-address=")
 
     def _measure_reclaim(self) -> float:
@@ -110,17 +110,17 @@ class ReclaimBenchmark(ObservedCluster):
         self.children.stop_named("game")
         self.children.stop_named("agent")
         with contextlib.redirect_stdout(io.StringIO()):
-            return_machine([workstation.NAME], kubeconfig=str(self.directory / "kubeconfig"), namespace=pool.NAMESPACE)
+            return_machine([workstation.NAME], kubeconfig=str(self.directory / "kubeconfig"), namespace=POOL_NAMESPACE)
         return max(steps[ReclaimStep.CORDONED], steps[ReclaimStep.PODS_DELETED]) - game.started_at
 
     def _is_running_workload(self) -> bool:
-        slot = self.client.get(Node, workstation.NAME, pool.NAMESPACE)
-        pods = self.client.list(Pod, pool.NAMESPACE).items
+        slot = self.client.get(Node, workstation.NAME, POOL_NAMESPACE)
+        pods = self.client.list(Pod, POOL_NAMESPACE).items
         running = [pod for pod in pods if pod.status.phase == "Running" and pod.spec.node_name == workstation.NAME]
         return slot.status.phase is SlotPhase.READY and len(running) == PODS
 
     def _is_reclaimed(self) -> bool:
-        reclaims = self.client.list(NodeReclaim, pool.NAMESPACE).items
+        reclaims = self.client.list(NodeReclaim, POOL_NAMESPACE).items
         return any(reclaim.status.phase is ReclaimPhase.HELD for reclaim in reclaims)
 
 

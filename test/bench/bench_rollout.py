@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 from environments.release import HelmRelease, tolerant_workload
-from observed.cluster import build_slot, real_cluster, until
+from observed.cluster import POOL_NAMESPACE, build_slot, real_cluster, until
 from observed.table import report
 
 from homelab_api import names
@@ -56,15 +56,15 @@ class RolloutCluster:
         self._cluster, self._room, client = cluster, room, cluster.client
         until(lambda: MACHINES.keys() <= {node.name for node in client.list(CoreNode).items}, every=1)
         spec = {"adoptRunningMachines": True, "nodeObjects": "Keep", "wakeOnDemand": {"idleTimeout": "1s"}}
-        client.create_json(Group, {"metadata": {"name": pool.GROUP}, "spec": spec}, pool.NAMESPACE)
+        client.create_json(Group, {"metadata": {"name": pool.GROUP}, "spec": spec}, POOL_NAMESPACE)
         for name in MACHINES:
             slot = build_slot(name)
             for job in ("startupPodSpec", "shutdownPodSpec"):
                 slot["spec"][job]["nodeSelector"] = {names.LABEL_HOSTNAME: HOST_NODE}
-            client.create_json(Node, slot, pool.NAMESPACE)
+            client.create_json(Node, slot, POOL_NAMESPACE)
         cluster.start_manager()
         until(self._is_released, within=300, every=1)
-        client.patch(Group, pool.GROUP, pool.NAMESPACE, MergePatch({"spec": {"wakeOnDemand": {"idleTimeout": "10m"}}}))
+        client.patch(Group, pool.GROUP, POOL_NAMESPACE, MergePatch({"spec": {"wakeOnDemand": {"idleTimeout": "10m"}}}))
 
     def release(self, name: str) -> HelmRelease:
         return HelmRelease(name, "kube-system", self._cluster.kubeconfig, self._cluster.directory)

@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from observed.cluster import GRPC_FLAGS, build_slot, real_cluster, until
+from observed.cluster import GRPC_FLAGS, POOL_NAMESPACE, build_slot, real_cluster, until
 from observed.table import percentile, report
 
 from homelab_api import names
@@ -45,9 +45,9 @@ def start(cluster: ObservedCluster) -> None:
     for name, spec in POOLS.items():
         group = pool.group(PODS, 1.0, name)
         group["spec"] |= spec
-        cluster.client.create_json(Group, group, pool.NAMESPACE)
+        cluster.client.create_json(Group, group, POOL_NAMESPACE)
         for number in range(PODS):
-            cluster.client.create_json(Node, build_slot(f"{name}-{number}", name), pool.NAMESPACE)
+            cluster.client.create_json(Node, build_slot(f"{name}-{number}", name), POOL_NAMESPACE)
     cluster.start_manager(*GRPC_FLAGS)
     config = {"address": f"127.0.0.1:{cluster.ports['grpc']}"}
     for key, entry in (("cert", "tls.crt"), ("key", "tls.key"), ("cacert", "ca.crt")):
@@ -63,7 +63,7 @@ def start(cluster: ObservedCluster) -> None:
 async def first_times(api: HttpClient, kind: Kind, group: str, is_reached: Callable[[JsonObject], bool]) -> list[float]:
     """Return the times at which the first `PODS` objects of a pool reach a state, in ascending order."""
     times: dict[str, float] = {}
-    async for event in api.watch(resources.path(kind, pool.NAMESPACE)):
+    async for event in api.watch(resources.path(kind, POOL_NAMESPACE)):
         name = objects.name(event["object"])
         if name.startswith(group) and is_reached(event["object"]):
             times.setdefault(name, time.monotonic())
@@ -86,7 +86,7 @@ async def measure_pool(api: HttpClient, group: str, delay: float) -> list[float]
         for number in range(PODS):
             pod = pool.pod(number)
             pod["metadata"]["name"], pod["spec"]["nodeSelector"] = f"{group}-{number}", {names.LABEL_GROUP: group}
-            await api.create(resources.path(resources.PODS, pool.NAMESPACE), pod)
+            await api.create(resources.path(resources.PODS, POOL_NAMESPACE), pod)
             await asyncio.sleep(INTERVAL)
     return [end - begin for begin, end in zip(marked.result(), started.result(), strict=True)]
 

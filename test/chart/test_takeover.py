@@ -22,7 +22,9 @@ from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(500), pytest.mark.exhaustive]
 
-STOP, SAVE, INSTALL, MOVE, _, DELETE_OLD, *ROLL_BACK = code_blocks("integrations/migrate-from-homelab-autoscaler.md", "sh")
+STOP, SAVE, INSTALL, MOVE, _, DELETE_OLD, *ROLL_BACK = code_blocks(
+    "integrations/migrate-from-homelab-autoscaler.md", "sh"
+)
 PREVIOUS_MANAGER = "homelab-autoscaler-controller-manager"
 PREVIOUS_WEBHOOK = "homelab-autoscaler-validating-webhook-configuration"
 

@@ -11,6 +11,7 @@ import urllib.request
 from pathlib import Path
 
 import pytest
+from installed.cluster import kubectl_path
 from runtime_helpers import eventually
 
 from homelab_api import names
@@ -61,11 +62,11 @@ def run(*arguments):
 
 def power_commands(text):
     """Return the (machine, command) pairs from the demo's summary, in order."""
-    return re.findall(r"^ *\d\d:\d\d:\d\d +([a-z]+-\d|workstation) +(on|off) +\S+ +accepted", text, re.MULTILINE)
+    return re.findall(r"^ *\d\d:\d\d:\d\d +(\S+) +(on|off) +\S+ +accepted", text, re.MULTILINE)
 
 
-def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
-    done = run("--data-dir", str(tmp_path / "demo"))
+def test_cluster_autoscaler_demo_powers_each_used_machine_on_and_off_once(tmp_path):
+    done = run("--cluster-autoscaler", "--data-dir", str(tmp_path / "demo"))
 
     assert done.returncode == 0, done.stdout + done.stderr
     assert re.search(r"Read-only web UI .*: http://127.0.0.1:\d+/dashboard", done.stdout)
@@ -73,7 +74,6 @@ def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
     scale_down = done.stdout.partition("Deleting the pods")[2].partition("All machines are off again")[0]
     assert "PoweringOff" in scale_down
     assert "Booting" not in scale_down
-    assert re.search(r"minutes of uptime, [1-9]\d* Wh, [\d.]+ EUR", done.stdout)
     assert sorted(power_commands(done.stdout)) == [
         ("rack-1", "off"),
         ("rack-1", "on"),
@@ -159,16 +159,29 @@ def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_pat
     assert describe_detection("events" if has_process_events() else "polling") in text
 
 
-def test_kept_demo_has_a_schedule_and_prints_a_working_api_request(tmp_path):
+def test_default_demo_wakes_only_the_gpu_machine_and_leaves_a_usable_cluster(tmp_path):
+    def run_in_cluster(*command):
+        done = subprocess.run(
+            [*command, f"--kubeconfig={tmp_path}/demo/kubeconfig"], capture_output=True, text=True, check=False
+        )
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
     with demo_with_keep("--data-dir", str(tmp_path / "demo")) as text:
+        assert power_commands(text) == [("gpu", "on"), ("gpu", "off")]
+        used, always_on = map(int, re.search(r"used (\d+) Wh. Always on, they would have used (\d+) Wh", text).groups())
+        assert 0 < used < always_on
+        assert "\nWARN" not in run_in_cluster(sys.executable, "-m", "homelab_autoscaler.cli", "doctor")
+        pools = [f"--filename={path}" for path in Path(__file__).parents[2].glob("examples/*/pool.yaml")]
+        run_in_cluster(kubectl_path(), "apply", "--dry-run=server", *pools)
         header, body, url = re.search(r"curl -H 'Authorization: (.+)' --json '(.+)' (\S+)", text).groups()
         headers = {"Authorization": header, "Content-Type": "application/json"}
-        for target in (url, url.replace("machines/default/rack-1/claim", "schedules/default/office/extend")):
+        for target in (url, url.replace("machines", "schedules").replace("gpu/claim", "office/extend")):
             urllib.request.urlopen(urllib.request.Request(target, body.encode(), headers)).close()
         ledger = tmp_path / "demo" / "power-ledger.jsonl"
-        eventually(lambda: ledger.read_text().count("\n") == 6, 60, what="two more power commands")
-        added = [json.loads(line) for line in ledger.read_text().splitlines()[4:]]
-    assert {(entry["machine"], entry["command"]) for entry in added} == {("rack-1", "on"), ("rack-3", "on")}
+        eventually(lambda: ledger.read_text().count("\n") == 4, 60, what="two more power commands")
+        added = [json.loads(line) for line in ledger.read_text().splitlines()[2:]]
+    assert {(entry["machine"], entry["command"]) for entry in added} == {("gpu", "on"), ("tower", "on")}
 
 
 def has_process_events():
@@ -185,12 +198,7 @@ def test_ten_operator_crashes_do_not_change_power_commands(tmp_path):
 
     assert done.returncode == 0, done.stdout + done.stderr
     assert "Killed the operator (10 of 10" in done.stdout
-    assert sorted(power_commands(done.stdout)) == [
-        ("rack-1", "off"),
-        ("rack-1", "on"),
-        ("rack-2", "off"),
-        ("rack-2", "on"),
-    ]
+    assert power_commands(done.stdout) == [("gpu", "on"), ("gpu", "off")]
 
 
 def test_interrupted_demo_leaves_no_process(tmp_path):

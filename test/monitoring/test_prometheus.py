@@ -109,7 +109,9 @@ def demo(tmp_path_factory):
     with contextlib.ExitStack() as stack:
         stack.callback(start_prometheus(directory, run).stop)
         flags = ["--keep", f"--data-dir={directory / 'demo'}", f"--metrics-address=127.0.0.1:{run.leader}"]
-        output = subprocess.run([*COMMAND, "demo", *flags], stdout=subprocess.PIPE, text=True, check=True).stdout
+        output = subprocess.run(
+            [*COMMAND, "demo", "--cluster-autoscaler", *flags], stdout=subprocess.PIPE, text=True, check=True
+        ).stdout
         for pid in reversed(re.search(r"^  kill ([\d ]+)$", output, re.MULTILINE)[1].split()):
             stack.callback(os.kill, int(pid), signal.SIGTERM)
         endpoints = json.loads((directory / "demo/sandbox.json").read_text())

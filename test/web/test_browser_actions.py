@@ -12,8 +12,10 @@ from browser_helpers import DESKTOP, PHONE, assert_usable, expect, open_tab, ope
 from rich.console import Console
 from sample_homelab import ZONE
 
+from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
-from homelab_simulation.demo.scenarios.autoscaling import AutoscalingOptions, AutoscalingScenario
+from homelab_simulation.demo.scenarios.base import ScenarioOptions
+from homelab_simulation.demo.scenarios.cluster_autoscaler import ClusterAutoscalerScenario
 from homelab_simulation.demo.screen import PlainScreen
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
@@ -149,18 +151,18 @@ def test_live_update_keeps_the_open_menu_and_the_focus_and_a_stale_button_is_rej
     assert_usable(page)
 
 
-class IdlePool(AutoscalingScenario):
+class IdlePool(ClusterAutoscalerScenario):
     """The demo's cluster and operator, without its steps."""
 
     def run_steps(self, client, endpoints):
-        self._create_pool(client, endpoints)
+        self._create_pool(client, pool.group(3, 20), [pool.slot(number, endpoints.bmc) for number in (1, 2, 3)])
 
 
 def test_two_taps_on_a_phone_boot_a_simulated_machine(chromium, tmp_path):
     with ChildProcesses(tmp_path) as children, open_window(chromium, **PHONE) as window:
-        demo = IdlePool(AutoscalingOptions(), tmp_path, children, PlainScreen(Console(), 0))
+        demo = IdlePool(ScenarioOptions(), tmp_path, children, PlainScreen(Console(), 0))
         page = open_tab(window, demo.start_dashboard(demo.run().endpoints))
-        machine = page.locator('[id="row/default/rack-1"]')
+        machine = page.locator('[id="row/homelab-pools/rack-1"]')
         expect(machine.locator("summary")).to_be_in_viewport()
         machine.get_by_text("Power on").first.tap()
         machine.get_by_role("button", name="1 h").tap()

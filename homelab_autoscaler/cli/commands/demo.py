@@ -1,7 +1,6 @@
 """The `demo` command, which runs the operator against simulated machines.
 
-There are four scenarios: autoscaling (the default), `--schedule`, `--reclaim` and `--ups`. They are defined in the
-`homelab_simulation` package.
+The scenarios are defined in the `homelab_simulation` package.
 """
 
 from __future__ import annotations
@@ -33,18 +32,19 @@ def demo(
     ups: Annotated[
         bool, typer.Option("--ups", help="Show two pools that power off during a power cut, and return afterwards.")
     ] = False,
+    cluster_autoscaler: Annotated[
+        bool, typer.Option("--cluster-autoscaler", help="Show a pool that a simulated Cluster Autoscaler scales.")
+    ] = False,
     machines: Annotated[
         int | None,
-        typer.Option(
-            min=2, max=50, help="Number of machines. Two of them receive pods.", show_default=str(DEFAULT_MACHINES)
-        ),
+        typer.Option(min=2, max=50, help="Number of machines.", show_default=str(DEFAULT_MACHINES)),
     ] = None,
     time_factor: Annotated[
         float, typer.Option(min=1, max=200, help="Speed up the demo by this factor.")
     ] = DEFAULT_TIME_FACTOR,
     real_time: Annotated[
         bool,
-        typer.Option("--real-time", help="Run at real speed, which takes about seven minutes."),
+        typer.Option("--real-time", help="Run at real speed, which takes several minutes."),
     ] = False,
     kills: Annotated[
         int, typer.Option(min=0, max=100, help="Kill the operator this many times, to show crash recovery.")
@@ -63,40 +63,43 @@ def demo(
         ),
     ] = None,
 ) -> None:
-    """Watch the operator power simulated machines on and off. The demo takes about a minute.
+    """Watch the operator power simulated machines on and off. The demo takes about half a minute.
 
     No cluster, container engine or special permissions are needed. All processes are stopped at the end, unless you
     pass --keep.
 
     Examples:
-        # Watch pending pods wake machines
+        # Watch a pending pod wake a machine
         homelab-autoscaler demo
 
         # Keep the demo cluster running, to try other commands
         homelab-autoscaler demo --keep
     """
-    selected = [name for name, is_set in (("schedule", schedule), ("reclaim", reclaim), ("ups", ups)) if is_set]
+    flags = {"schedule": schedule, "reclaim": reclaim, "ups": ups, "cluster-autoscaler": cluster_autoscaler}
+    selected = [name for name, is_set in flags.items() if is_set]
     _reject_conflicting_flags(selected, machines=machines, kills=kills)
     if metrics_address:
         check_free("--metrics-address", metrics_address)
     if real_time:
         time_factor = 1.0
-    common_options = {"time_factor": time_factor, "kills": kills, "seed": seed, "metrics_address": metrics_address}
     # The simulation is an optional package, so its modules are imported by name.
-    if selected:
-        options = import_simulation("demo.scenarios.base").ScenarioOptions(**common_options)
-        scenario_class = getattr(import_simulation(f"demo.scenarios.{selected[0]}"), f"{selected[0].title()}Scenario")
-    else:
-        autoscaling = import_simulation("demo.scenarios.autoscaling")
-        options = autoscaling.AutoscalingOptions(machines=machines or DEFAULT_MACHINES, **common_options)
-        scenario_class = autoscaling.AutoscalingScenario
+    options = import_simulation("demo.scenarios.base").ScenarioOptions(
+        time_factor=time_factor,
+        machines=machines or DEFAULT_MACHINES,
+        kills=kills,
+        seed=seed,
+        metrics_address=metrics_address,
+    )
+    name = selected[0] if selected else "wake-on-demand"
+    module = import_simulation(f"demo.scenarios.{name.replace('-', '_')}")
+    scenario_class = getattr(module, f"{name.title().replace('-', '')}Scenario")
     runner = import_simulation("demo.runner")
     runner.run_demo(partial(scenario_class, options), time_factor=time_factor, keep=keep, data_dir=data_dir)
 
 
 def _reject_conflicting_flags(scenarios: list[str], *, machines: int | None, kills: int) -> None:
     """Raise UsageError if a flag does not apply to the selected scenario."""
-    if not scenarios:
+    if scenarios in ([], ["cluster-autoscaler"]):
         return
     flag, *others = (f"--{name}" for name in scenarios)
     if others:

@@ -1,4 +1,4 @@
-"""Manifests for the autoscaling scenario: a pool, its slots, and pods that each need a machine.
+"""Manifests for the Cluster Autoscaler scenario: a pool, its slots, and pods that each need a machine.
 
 The other scenarios reuse some of them, and the definitions of the simulated machines.
 """
@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.meta import JsonObject
 
-NAMESPACE: Final = "default"
+NAMESPACE: Final = POOLS_NAMESPACE
 GROUP: Final = "rack"
 """The name of the pool's Group object. `names.GROUP` is the API group."""
 API_VERSION: Final = f"{names.GROUP}/v2alpha1"
@@ -48,7 +49,7 @@ def group(size: int, time_factor: float, name: str = GROUP) -> JsonObject:
     return {
         "apiVersion": API_VERSION,
         "kind": "Group",
-        "metadata": {"name": name, "namespace": NAMESPACE},
+        "metadata": {"name": name},
         "spec": {
             "minSize": 0,
             "maxSize": size,
@@ -66,7 +67,7 @@ def slot(number: int, bmc: str, pool: str = GROUP) -> JsonObject:
     return {
         "apiVersion": API_VERSION,
         "kind": "Node",
-        "metadata": {"name": name, "namespace": NAMESPACE, "labels": {names.LABEL_GROUP: pool}},
+        "metadata": {"name": name, "labels": {names.LABEL_GROUP: pool}},
         "spec": {
             "kubernetesNodeName": name,
             "power": power(name, bmc),
@@ -82,7 +83,7 @@ def office_schedule(slot: str, now: datetime) -> JsonObject:
     return {
         "apiVersion": ScheduledMachine.resource.api_version,
         "kind": "ScheduledMachine",
-        "metadata": {"name": "office", "namespace": NAMESPACE},
+        "metadata": {"name": "office"},
         "spec": {
             "slotRef": {"name": slot},
             "schedule": {"daysOfWeek": ["mon-sun"], "hoursOfDay": hours, "timezone": "UTC"},
@@ -100,7 +101,7 @@ def credentials() -> JsonObject:
     return {
         "apiVersion": "v1",
         "kind": "Secret",
-        "metadata": {"name": CREDENTIALS_SECRET, "namespace": NAMESPACE},
+        "metadata": {"name": CREDENTIALS_SECRET},
         "stringData": {"username": "demo", "password": "demo"},
     }
 
@@ -110,7 +111,7 @@ def pod(number: int) -> JsonObject:
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {"name": f"work-{number}", "namespace": NAMESPACE, "labels": {"app": "work"}},
+        "metadata": {"name": f"work-{number}", "labels": {"app": "work"}},
         "spec": {
             "nodeSelector": {names.LABEL_GROUP: GROUP},
             "terminationGracePeriodSeconds": 1,

@@ -1,14 +1,12 @@
-"""The summary at the end of the demo: a timeline per machine, power commands, energy use and the manager's writes."""
+"""The summary at the end of the demo: a timeline per machine, the power commands and the saving."""
 
 from __future__ import annotations
 
 import json
 import urllib.request
-from collections import Counter
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from rich.box import SIMPLE_HEAD
 from rich.console import Group
@@ -17,9 +15,10 @@ from rich.text import Text
 
 from homelab_autoscaler.cli.output.status_table import STATUS_STYLES
 from homelab_autoscaler.views.energy import EnergyPeriod, slot_energy, sum_energy
+from homelab_simulation.demo.pool import TARIFF
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
     from datetime import tzinfo
 
     from rich.console import RenderableType
@@ -28,12 +27,11 @@ if TYPE_CHECKING:
     from homelab_autoscaler.views.snapshot import PoolSnapshot
     from homelab_simulation.demo.scenarios.base import SandboxEndpoints, ScenarioResult
 
+_OFF_HOURS_PER_DAY: Final = 20
 _BAR_WIDTH: Final = 32
 """The width of a timeline bar, in characters."""
 _STATUS_CHARACTERS: Final = {"Off": "·", "Pending": "░", "Booting": "▒", "Ready": "█"}
 _OTHER_STATUS_CHARACTER: Final = "▓"
-UNCOUNTED_RESOURCES: Final = ("leases", "events")
-"""Lease renewals and Events are excluded from the count of writes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,18 +97,6 @@ def parse_ledger(lines: str) -> list[PowerCommand]:
     ]
 
 
-def manager_writes(writes: Iterable[dict[str, Any]]) -> Counter[str]:
-    """Count the manager's committed writes by resource, excluding Lease renewals and Events.
-
-    `writes` are the entries of the sandbox API server's write log. Their `agent` is the client's User-Agent.
-    """
-    return Counter(
-        f"{write['resource']}.{write['group']}" if write["group"] else write["resource"]
-        for write in writes
-        if write["agent"] == "homelab-autoscaler" and write["resource"] not in UNCOUNTED_RESOURCES
-    )
-
-
 def fetch(url: str) -> str:
     """Return the body of a local URL as text."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # Never use a proxy for loopback.
@@ -120,8 +106,7 @@ def fetch(url: str) -> str:
 
 
 def autoscaling_report(outcome: ScenarioResult, time_factor: float) -> RenderableType:
-    """Return the summary of the autoscaling scenario."""
-    writes = manager_writes(map(json.loads, Path(outcome.endpoints.writes).read_text(encoding="utf-8").splitlines()))
+    """Return the summary of a scenario with pending pods."""
     return Group(
         Text.assemble(
             ("Timeline per machine", "bold"),
@@ -130,13 +115,6 @@ def autoscaling_report(outcome: ScenarioResult, time_factor: float) -> Renderabl
         timeline(outcome.snapshot.slots),
         power_commands_section(outcome.endpoints),
         energy_summary(outcome.snapshot, time_factor),
-        Text.assemble(("API writes by the operator", "bold"), ("  (excluding Lease renewals and Events)", "dim")),
-        Text(", ".join(f"{name} {count}" for name, count in writes.most_common()) + f" ({writes.total()} in total)"),
-        Text(""),
-        Text.assemble(
-            ("Operator", "bold"),
-            f"  started in {outcome.seconds_until_leader:.1f} s, peak memory {outcome.manager_peak_mib:.0f} MiB",
-        ),
     )
 
 
@@ -145,14 +123,15 @@ def energy_summary(snapshot: PoolSnapshot, time_factor: float) -> Text:
     pools = {group.name: group for group in snapshot.groups}
     energy = sum_energy([slot_energy(slot, pools.get(slot.group), snapshot.at) for slot in snapshot.slots])
     used = energy.periods[EnergyPeriod.WEEK]  # Not the daily total, because the demo may run past midnight.
-    hours, kwh, cost, saved = (
-        (value or 0) * time_factor for value in (used.on_hours, used.kwh, used.cost, used.saved_kwh)
-    )
+    used_wh, saved_wh = ((kwh or 0) * 1000 * time_factor for kwh in (used.kwh, used.saved_kwh))
+    saved_watts = sum(slot.spec.watts.idle - slot.spec.watts.standby for slot in snapshot.slots if slot.spec.watts)
+    yearly_kwh = saved_watts * _OFF_HOURS_PER_DAY * 365 / 1000
     return Text.assemble(
-        ("Energy", "bold"),
-        ("  (estimated for real machines)\n", "dim"),
-        f"{hours * 60:.0f} minutes of uptime, {kwh * 1000:.0f} Wh, {cost:.3f} {used.currency}. "
-        f"Saved {saved * 1000:.0f} Wh compared with leaving all machines on.\n",
+        ("Saving", "bold"),
+        ("  (estimated from each machine's watts, at real speed)\n", "dim"),
+        f"The machines used {used_wh:.0f} Wh. Always on, they would have used {used_wh + saved_wh:.0f} Wh.\n"
+        f"If they are off for {_OFF_HOURS_PER_DAY} hours a day, they save {yearly_kwh:.0f} kWh "
+        f"({yearly_kwh * float(TARIFF['pricePerKWh']):.0f} {TARIFF['currency']}) a year.",
     )
 
 

@@ -51,7 +51,7 @@ def group() -> JsonObject:
     return {
         "apiVersion": pool.API_VERSION,
         "kind": "Group",
-        "metadata": {"name": _POOL_NAME, "namespace": pool.NAMESPACE},
+        "metadata": {"name": _POOL_NAME},
         "spec": {
             "minSize": 0,
             "maxSize": 1,
@@ -66,7 +66,7 @@ def slot(bmc: str) -> JsonObject:
     return {
         "apiVersion": pool.API_VERSION,
         "kind": "Node",
-        "metadata": {"name": NAME, "namespace": pool.NAMESPACE, "labels": {names.LABEL_GROUP: _POOL_NAME}},
+        "metadata": {"name": NAME, "labels": {names.LABEL_GROUP: _POOL_NAME}},
         "spec": {
             "kubernetesNodeName": NAME,
             "power": pool.power(NAME, bmc),
@@ -104,7 +104,7 @@ def _scheduled_machine(**spec: object) -> JsonObject:
     return {
         "apiVersion": f"{SCHEDULE_API_GROUP}/v1beta1",
         "kind": "ScheduledMachine",
-        "metadata": {"name": NAME, "namespace": pool.NAMESPACE},
+        "metadata": {"name": NAME},
         "spec": {"slotRef": {"name": NAME}, **spec},
     }
 
@@ -115,7 +115,7 @@ def workload(pods: int = 1) -> JsonObject:
     return {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
-        "metadata": {"name": WORKLOAD_NAME, "namespace": pool.NAMESPACE},
+        "metadata": {"name": WORKLOAD_NAME},
         "spec": {
             "replicas": pods,
             "selector": {"matchLabels": labels},

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from kube_sandbox.kubelet.node_agent import NodeSpec
 
 _GRPC_SERVICE = "homelab-autoscaler-grpc"
+POOL_NAMESPACE = "default"
 GRPC_FLAGS = ("--grpc-host=127.0.0.1", f"--grpc-service={_GRPC_SERVICE}", "--metrics-address=")
 
 
@@ -125,7 +126,7 @@ class ObservedCluster:
     def start_manager(self, *flags: str) -> None:
         """Start the operator, and wait until it is the leader and its caches are synced."""
         self.ports = {name: free_port() for name in self.ports}
-        ours = [f"--kubeconfig={self.kubeconfig}", "--namespace=default", "--log-level=warning"]
+        ours = [f"--kubeconfig={self.kubeconfig}", f"--namespace={POOL_NAMESPACE}", "--log-level=warning"]
         ports = [f"--{name}-address=127.0.0.1:{port}" for name, port in self.ports.items()]
         self.children.start("manager", ["manager", *ours, *ports, *flags])
 
@@ -140,12 +141,12 @@ class ObservedCluster:
     def client_certificate(self) -> Secret:
         """Return the Secret with which Cluster Autoscaler calls an operator that was started with `GRPC_FLAGS`."""
         name = f"{_GRPC_SERVICE}-client"
-        until(lambda: any(secret.name == name for secret in self.client.list(Secret, pool.NAMESPACE).items), every=0.2)
-        return self.client.get(Secret, name, pool.NAMESPACE)
+        until(lambda: any(secret.name == name for secret in self.client.list(Secret, POOL_NAMESPACE).items), every=0.2)
+        return self.client.get(Secret, name, POOL_NAMESPACE)
 
     def _lease(self) -> Lease | None:
         try:
-            return self.client.get(Lease, "homelab-autoscaler", pool.NAMESPACE)
+            return self.client.get(Lease, "homelab-autoscaler", POOL_NAMESPACE)
         except NotFoundError:
             return None
 
@@ -168,7 +169,7 @@ class ObservedCluster:
 
     def revision(self) -> int:
         """Return the API server's latest resourceVersion."""
-        return int(self.client.list(Group, pool.NAMESPACE).resource_version)
+        return int(self.client.list(Group, POOL_NAMESPACE).resource_version)
 
     def writes(self, since: int, resource: str = "") -> list[JsonObject]:
         """Return the writes after revision `since`, oldest first, optionally for one resource."""

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import yaml
+from observed.cluster import POOL_NAMESPACE
 
 from homelab_simulation.demo import pool
 from kube_sandbox.apimachinery import objects, resources
@@ -59,7 +60,7 @@ def _object(api_version: str, kind: str, name: str, spec: JsonObject, **metadata
 def pool_objects(bmc: str) -> list[JsonObject]:
     """Return the example's pool, with slots that use the Redfish server at `bmc`."""
     group = yaml.safe_load((EXAMPLE / "pool.yaml").read_text())
-    group["metadata"]["namespace"] = pool.NAMESPACE
+    group["metadata"]["namespace"] = POOL_NAMESPACE
     group["spec"]["wakeOnDemand"]["idleTimeout"] = IDLE_TIMEOUT
     bodies = [group, pool.credentials()]
     for number, machine in enumerate(MACHINES, 1):
@@ -117,4 +118,4 @@ def slow_pod(node: str) -> JsonObject:
     spec: JsonObject = {"nodeName": node, "containers": [{"name": "slow", "image": "local/slow"}]}
     spec["tolerations"] = [{"key": key, "operator": "Exists"} for key in (GPU, CONTROL_PLANE_ROLE)]
     annotations = {"cluster-autoscaler.kubernetes.io/safe-to-evict": "true", STOP_SECONDS: "10"}
-    return _object("v1", "Pod", "slow", spec, namespace=pool.NAMESPACE, annotations=annotations)
+    return _object("v1", "Pod", "slow", spec, namespace=POOL_NAMESPACE, annotations=annotations)

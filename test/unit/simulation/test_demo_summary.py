@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 from rich.console import Console
 
 from homelab_api.v2alpha1 import Node
-from homelab_simulation.demo.summary import manager_writes, parse_ledger, status_spans, timeline, timeline_bar
+from homelab_simulation.demo.summary import parse_ledger, status_spans, timeline, timeline_bar
 
 START = datetime(2026, 1, 1, 12, tzinfo=UTC)
 
@@ -72,21 +72,3 @@ def test_power_ledger_is_parsed_from_json_lines():
         "j",
         "accepted",
     )
-
-
-def test_write_count_excludes_other_clients_leases_and_events():
-    def write(resource, agent="homelab-autoscaler", group=""):
-        return {"resource": resource, "agent": agent, "group": group}
-
-    counted = manager_writes(
-        [
-            write("nodeclaims", group="infra.homecluster.dev"),
-            write("nodes", group="infra.homecluster.dev"),
-            write("nodes"),
-            write("leases", group="coordination.k8s.io"),
-            write("events"),
-            write("pods", agent="kubectl"),
-        ]
-    )
-
-    assert counted == {"nodeclaims.infra.homecluster.dev": 1, "nodes.infra.homecluster.dev": 1, "nodes": 1}

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
-from homelab_api.core import Lease, Namespace
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase
+from homelab_api.core import Lease, Secret
+from homelab_api.v2alpha1 import ClaimPhase, Group, Node, PowerState, SlotPhase
 from homelab_autoscaler.cli.connection import cluster_config
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition
@@ -24,7 +24,7 @@ from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.views.snapshot import PoolSnapshot, read_pool_snapshot
 from homelab_autoscaler.web.urls import DASHBOARD
-from homelab_simulation.demo import pool
+from homelab_simulation.demo import installation, pool
 from homelab_simulation.demo.chaos import LEASE_FLAGS, ManagerKiller
 from kube_sandbox.net import free_port
 
@@ -59,12 +59,14 @@ class ScenarioOptions:
 
     Attributes:
         time_factor: All delays of the operator and the simulation are divided by this.
+        machines: The size of the pool, in the scenarios with pending pods.
         kills: How many times to kill the manager during the scenario.
         seed: The random seed for the kill times, or None to pick one.
         metrics_address: The address on which the manager serves `/metrics`. Empty disables it.
     """
 
     time_factor: float = 20.0
+    machines: int = 3
     kills: int = 0
     seed: int | None = None
     metrics_address: str = ""
@@ -89,17 +91,10 @@ class SandboxEndpoints:
 
 @dataclass(frozen=True, slots=True)
 class ScenarioResult:
-    """The result of a scenario, for the summary.
-
-    Attributes:
-        seconds_until_leader: Seconds from the manager's start until it became the leader.
-        manager_peak_mib: The manager's peak resident memory.
-    """
+    """The result of a scenario, for the summary."""
 
     endpoints: SandboxEndpoints
     snapshot: PoolSnapshot
-    seconds_until_leader: float
-    manager_peak_mib: float
 
 
 class Scenario(ABC):
@@ -164,17 +159,15 @@ class Scenario(ABC):
         try:
             self._apply_crds(client)
             address = f"127.0.0.1:{free_port()}"
-            seconds_until_leader = self._start_manager(client, endpoints, address)
+            self._start_manager(client, endpoints, address)
             self._screen.info(
                 f"Read-only web UI (--keep adds one with buttons at the end): http://{address}{DASHBOARD}"
             )
             self.run_steps(client, endpoints)
             if keep:
                 self.add_examples(client)
-            manager = self._children.named("manager")
-            return ScenarioResult(
-                endpoints, self._refresh_snapshot(client), seconds_until_leader, peak_memory_mib(manager.pid)
-            )
+                installation.add_admission_policies(client)
+            return ScenarioResult(endpoints, self._refresh_snapshot(client))
         finally:
             client.close()
 
@@ -234,20 +227,23 @@ class Scenario(ABC):
             START_TIMEOUT,
         )
 
-    def _start_manager(self, client: Client, endpoints: SandboxEndpoints, web_address: str) -> float:
-        """Start the manager and return how many seconds it took to become the leader."""
+    def _start_manager(self, client: Client, endpoints: SandboxEndpoints, web_address: str) -> None:
+        """Start the manager and wait until it is the leader."""
         self._screen.step("Starting the operator")
-        body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OPERATOR_NAMESPACE}}
-        client.create_json(Namespace, body, namespace=None)
-        child = self._children.start(
+        webhook_address = f"127.0.0.1:{free_port()}"
+        kubeconfig = installation.install(client, Path(endpoints.kubeconfig), webhook_address)
+        self._children.start(
             "manager",
             [
                 "manager",
-                f"--kubeconfig={endpoints.kubeconfig}",
+                f"--kubeconfig={kubeconfig}",
                 f"--namespace={pool.NAMESPACE}",
                 f"--own-namespace={OPERATOR_NAMESPACE}",
                 f"--lease-name={LEASE_NAME}",
                 "--health-address=",
+                f"--webhook-address={webhook_address}",
+                "--webhook-host=127.0.0.1",
+                "--wake-on-lan",  # The pools in examples/ use it.
                 f"--web-address={web_address}",
                 f"--metrics-address={self._options.metrics_address}",
                 f"--time-factor={self._options.time_factor:g}",
@@ -256,8 +252,20 @@ class Scenario(ABC):
             ],
             restart_on_exit=self._options.kills > 0,
         )
-        lease = self._wait_for_object(client, Lease, LEASE_NAME, OPERATOR_NAMESPACE, "the operator did not start")
-        return lease.spec.acquire_time.timestamp() - child.started_at if lease.spec.acquire_time else 0.0
+        self._wait_for_object(client, Lease, LEASE_NAME, OPERATOR_NAMESPACE, "the operator did not start")
+
+    def _create_pool(self, client: Client, group: JsonObject, slots: Sequence[JsonObject]) -> None:
+        self._screen.step(f"Creating a pool of {len(slots)} machines, all powered off")
+        client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
+        client.create_json(Group, group, pool.NAMESPACE)
+        for slot in slots:
+            client.create_json(Node, slot, pool.NAMESPACE)
+        self._wait_for_snapshot(
+            client,
+            lambda snapshot: all(slot.status.phase is SlotPhase.OFF for slot in snapshot.slots),
+            "the machines were not reported as Off",
+            START_TIMEOUT,
+        )
 
     def _finish_kills(self, client: Client, killer: ManagerKiller, min_completed_claims: int) -> None:
         """Wait for the remaining kills, and check that no machine powers on and no claim reappears."""
@@ -336,13 +344,3 @@ def is_scaled_to_zero(snapshot: PoolSnapshot, min_completed_claims: int) -> bool
     node_names = {slot.spec.kubernetes_node_name for slot in snapshot.slots}
     nodes_gone = not any(node.name in node_names for node in snapshot.nodes)
     return enough_claims and all_completed and all_off and nodes_gone
-
-
-def peak_memory_mib(pid: int) -> float:
-    """Return a process's peak resident memory in MiB, or 0 if /proc does not provide it."""
-    try:
-        status = Path(f"/proc/{pid}/status").read_text(encoding="ascii")
-        peak = next(line for line in status.splitlines() if line.startswith("VmHWM:"))
-    except (OSError, StopIteration):
-        return 0.0
-    return int(peak.split()[1]) / 1024

@@ -1,19 +1,14 @@
-"""The default demo scenario. Pending pods cause machines to power on, and deleting the pods powers them off.
-
-The simulated Cluster Autoscaler requests and releases the machines. Delays are divided by the `time_factor` option to
-speed up the demo.
-"""
+"""The demo scenario in which a simulated Cluster Autoscaler requests machines for pending pods, and releases them."""
 
 from __future__ import annotations
 
 import base64
 import json
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import Pod, Secret
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
-from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, SlotPhase
+from homelab_api.v2alpha1 import ClaimPhase, NodeClaim
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.scenarios.base import (
     OPERATOR_NAMESPACE,
@@ -41,28 +36,14 @@ if TYPE_CHECKING:
 CLIENT_SECRET: Final = "homelab-autoscaler-grpc-client"  # noqa: S105 - an object name, not a password
 _SCALE_DOWN_SECONDS: Final = 1500
 """The timeout for a scale-down at real speed. It exceeds the autoscaler's `--scale-down-*` delays."""
+_PODS: Final = 2
+_WORK_SECONDS: Final = 120.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AutoscalingOptions(ScenarioOptions):
-    """Options for the autoscaling scenario.
-
-    Attributes:
-        machines: The number of machines in the pool. It must be at least the number of pods.
-        pods: The number of pods. Each one needs its own machine.
-        work_seconds: How long the pods run at real speed.
-    """
-
-    machines: int = 3
-    pods: int = 2
-    work_seconds: float = 120.0
-
-
-class AutoscalingScenario(Scenario):
+class ClusterAutoscalerScenario(Scenario):
     """Scales a pool up for pending pods and back down to zero."""
 
-    def __init__(self, options: AutoscalingOptions, directory: Path, children: ChildProcesses, screen: Screen) -> None:
-        self._autoscaling_options = options
+    def __init__(self, options: ScenarioOptions, directory: Path, children: ChildProcesses, screen: Screen) -> None:
         self._grpc_port = free_port()
         super().__init__(
             options,
@@ -79,23 +60,23 @@ class AutoscalingScenario(Scenario):
 
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Create the pool, start the autoscaler, and scale up and down."""
-        self._create_pool(client, endpoints)
+        slots = [pool.slot(number, endpoints.bmc) for number in range(1, self._options.machines + 1)]
+        self._create_pool(client, pool.group(len(slots), self._options.time_factor), slots)
         self._start_autoscaler(client, endpoints)
         # With the `kills` option, the manager is killed at random times to show that it recovers.
         with self._manager_killer(client) as killer:
             self._scale_up(client)
             self._scale_down(client)
             if self._options.kills:
-                self._finish_kills(client, killer, min_completed_claims=self._autoscaling_options.pods)
+                self._finish_kills(client, killer, min_completed_claims=_PODS)
 
     def add_examples(self, client: Client) -> None:
-        """Give the last machine a schedule. The first machine gets none, because the suggested commands claim it."""
-        if (count := self._autoscaling_options.machines) > 1:
-            schedule = pool.office_schedule(pool.slot_name(count), self._clock.now())
-            client.create_json(ScheduledMachine, schedule, pool.NAMESPACE)
+        """Give the last machine a schedule."""
+        schedule = pool.office_schedule(self._machines[-1]["name"], self._clock.now())
+        client.create_json(ScheduledMachine, schedule, pool.NAMESPACE)
 
     def report(self, outcome: ScenarioResult) -> RenderableType:
-        """Return the timeline, power commands, energy use and manager statistics."""
+        """Return the timeline, the power commands and the saving."""
         return autoscaling_report(outcome, self._options.time_factor)
 
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
@@ -106,22 +87,6 @@ class AutoscalingScenario(Scenario):
             "kubectl get events",
             "homelab-autoscaler claim rack-1   # Power on a machine",
             f"curl {outcome.endpoints.bmc}/ledger   # List all power commands",
-        )
-
-    def _create_pool(self, client: Client, endpoints: SandboxEndpoints) -> None:
-        count = self._autoscaling_options.machines
-        self._screen.step(f"Creating a pool of {count} machines, all powered off")
-        client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
-        client.create_json(Group, pool.group(count, self._options.time_factor), pool.NAMESPACE)
-        for number in range(1, count + 1):
-            client.create_json(Node, pool.slot(number, endpoints.bmc), pool.NAMESPACE)
-        self._wait_for_snapshot(
-            client,
-            lambda snapshot: (
-                len(snapshot.slots) == count and all(slot.status.phase is SlotPhase.OFF for slot in snapshot.slots)
-            ),
-            "the machines were not reported as Off",
-            START_TIMEOUT,
         )
 
     def _start_autoscaler(self, client: Client, endpoints: SandboxEndpoints) -> None:
@@ -156,33 +121,32 @@ class AutoscalingScenario(Scenario):
         return config
 
     def _scale_up(self, client: Client) -> None:
-        count = self._autoscaling_options.pods
-        self._screen.step(f"Creating {count} pods. They are pending because no node has room for them")
-        for number in range(1, count + 1):
+        self._screen.step(f"Creating {_PODS} pods. They are pending because no node has room for them")
+        for number in range(1, _PODS + 1):
             client.create_json(Pod, pool.pod(number), pool.NAMESPACE)
         timeout = self._settings.boot_budget + TIMEOUT_MARGIN
         self._wait_for_snapshot(
             client,
-            lambda snapshot: len(_active_claims(snapshot)) == count,
-            f"{count} claims did not appear",
+            lambda snapshot: len(_active_claims(snapshot)) == _PODS,
+            f"{_PODS} claims did not appear",
             START_TIMEOUT,
         )
-        self._screen.step(f"Cluster Autoscaler requested {count} machines. The operator is powering them on")
+        self._screen.step(f"Cluster Autoscaler requested {_PODS} machines. The operator is powering them on")
         self._wait_for_snapshot(
             client,
-            lambda snapshot: sum(claim.phase is ClaimPhase.READY for claim in snapshot.claims) == count,
-            f"{count} claims did not become ready",
+            lambda snapshot: sum(claim.phase is ClaimPhase.READY for claim in snapshot.claims) == _PODS,
+            f"{_PODS} claims did not become ready",
             timeout,
         )
         self._screen.step("The machines are ready, and the pods are running on them")
         self._wait_for_snapshot(
-            client, lambda snapshot: _running_pod_count(snapshot) == count, "the pods did not run", timeout
+            client, lambda snapshot: _running_pod_count(snapshot) == _PODS, "the pods did not run", timeout
         )
-        self._display_for(client, self._autoscaling_options.work_seconds / self._options.time_factor)
+        self._display_for(client, _WORK_SECONDS / self._options.time_factor)
 
     def _scale_down(self, client: Client) -> None:
         self._screen.step("Deleting the pods. The machines are no longer needed")
-        for number in range(1, self._autoscaling_options.pods + 1):
+        for number in range(1, _PODS + 1):
             client.delete(Pod, f"work-{number}", pool.NAMESPACE)
         settings = self._settings
         shutdown_timeout = (
@@ -200,7 +164,7 @@ class AutoscalingScenario(Scenario):
         )
         self._wait_for_snapshot(
             client,
-            lambda snapshot: is_scaled_to_zero(snapshot, min_completed_claims=self._autoscaling_options.pods),
+            lambda snapshot: is_scaled_to_zero(snapshot, min_completed_claims=_PODS),
             "the machines were not powered off",
             shutdown_timeout + scale_down_timeout + TIMEOUT_MARGIN,
         )
