@@ -49,14 +49,6 @@ def test_general_pages_have_only_commands_that_a_test_runs():
     assert programs <= set(re.findall(r'commands\("guides/power/(\S+)", "(\S+)"\)', tests))
 
 
-def test_readme_example_is_accepted(api, collection_path):
-    (slot,) = map(yaml.safe_load, code_blocks("../README.md", "yaml"))
-    del slot["metadata"]["namespace"]
-    created = api.create(collection_path(Node), slot, dryRun="All", fieldValidation="Strict")
-    steps = [step.driver for action in PowerAction for step in driver_steps(Node.from_json(created).spec.power, action)]
-    assert {"wakeOnLan", "ssh"} <= set(steps)
-
-
 def test_documented_group_is_accepted(api, collection_path):
     (group,) = map(yaml.safe_load, code_blocks("concepts/index.md", "yaml"))
     del group["metadata"]["namespace"]

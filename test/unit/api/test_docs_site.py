@@ -37,7 +37,7 @@ def test_cli_reference_is_up_to_date():
 
 def test_readme_is_short_and_its_links_and_make_targets_exist():
     text = (ROOT / "README.md").read_text("utf-8")
-    assert len(text.splitlines()) <= 110
+    assert len(text.split()) <= 750
     assert [path for path in re.findall(r"\]\((?!https:)([^)#]+)", text) if not (ROOT / path).exists()] == []
     targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text("utf-8"), re.MULTILINE)
     assert set(re.findall(r"(?:^|`)make ([\w-]+)", text, re.MULTILINE)) <= set(targets)
