@@ -94,17 +94,18 @@ nav:
           - guides/gitops.md
           - guides/pools-chart.md
           - guides/kustomize.md
-          - guides/migrate-to-helm.md
           - guides/image.md
           - guides/maintenance.md
           - guides/maintenance-wake.md
           - guides/upgrade.md
           - guides/uninstall.md
   - Cluster Autoscaler, Cluster API and 5-Spot:
+      - integrations/index.md
       - integrations/cluster-autoscaler.md
       - integrations/choose-autoscaling.md
-      - integrations/schedule-providers.md
+      - integrations/cluster-api.md
       - integrations/workload-clusters.md
+      - integrations/schedule-providers.md
       - integrations/migrate-from-5-spot.md
       - integrations/migrate-from-homelab-autoscaler.md
   - Security:

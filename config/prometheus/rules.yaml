@@ -47,7 +47,7 @@ spec:
           annotations:
             summary: The gRPC {{ $labels.certificate }} certificate expires within two weeks
             description: Cluster Autoscaler loads its certificate only at startup. Restart it after the certificate is renewed.
-            runbook_url: docs/guides/monitoring.md#certificateexpiring
+            runbook_url: docs/integrations/cluster-autoscaler.md#certificateexpiring
         - alert: HomelabAutoscalerWebhookErrors
           expr: rate(controller_runtime_webhook_requests_total{namespace="homelab-autoscaler-system",code!="200"}[10m]) > 0
           for: 10m
@@ -157,7 +157,7 @@ spec:
           annotations:
             summary: The Cluster API machine of ScheduledMachine {{ $labels.schedule }} cannot be removed
             description: A PodDisruptionBudget is a common cause. The ScheduledMachine's MachineReady condition shows what blocks the removal.
-            runbook_url: docs/guides/monitoring.md#removalblocked
+            runbook_url: docs/integrations/cluster-api.md#removalblocked
         - alert: HomelabAutoscalerScheduleProviderUnresolved
           expr: max by (schedule) (homelab_autoscaler_schedule_provider_unresolved) == 1
           for: 15m
@@ -165,7 +165,7 @@ spec:
           annotations:
             summary: The schedule provider of ScheduledMachine {{ $labels.schedule }} gives no answer
             description: The machine keeps its last state. The ScheduledMachine's SpotScheduleResolved condition shows the cause and the fix.
-            runbook_url: docs/guides/monitoring.md#scheduleproviderunresolved
+            runbook_url: docs/integrations/schedule-providers.md#scheduleproviderunresolved
         - alert: HomelabAutoscalerStartupPaused
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="StartupPaused"}) == 1
           for: 1h

@@ -176,7 +176,7 @@ def test_documented_migration_from_kustomize_keeps_existing_objects(world, tmp_p
     before = object_uids(world)
     shutil.copytree(CHART.parent, tmp_path / "charts")
     (tmp_path / "values.yaml").write_text("image: {tag: taken}")
-    world.shell(*documented_commands("guides/migrate-to-helm.md", "helm install"), tmp_path)
+    world.shell(*documented_commands("guides/kustomize.md", "helm install"), tmp_path)
     assert container(world).image.endswith(":taken")
 
     upgrade = documented_commands("guides/upgrade.md", "helm upgrade")[0].replace("oci://registry.example/me/", "")

@@ -20,12 +20,12 @@ from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPAC
 pytestmark = pytest.mark.chart
 
 CONFIG = ROOT / "config"
-DOCS_TABLE_ROWS = re.findall(r"^\|.*\| (`.*`) \| `(.*)` \|$", (DOCS / "guides/kustomize.md").read_text(), re.MULTILINE)
 OPTIONS = {
     folder: [path if "=" in path else f"{path}=true" for path in re.findall("`(.*?)`", values)]
-    for values, folder in DOCS_TABLE_ROWS
+    for page in ("guides/kustomize.md", "integrations/index.md")
+    for values, folder in re.findall(r"^\| (`.*`) \| `(.*)` \|$", (DOCS / page).read_text(), re.MULTILINE)
 }
-"""Maps each folder of config/ to the equivalent Helm values in docs/guides/kustomize.md."""
+"""Maps each folder of config/ to the equivalent Helm values in the docs."""
 ALL_OPTION_VALUES = [value for values in OPTIONS.values() for value in values]
 HTTP_ROUTE = "webUI.enabled=true,webUI.httpRoute.enabled=true,webUI.httpRoute.host=machines.lan"
 GATEWAY = "webUI.httpRoute.parentRefs[0].name=gateway"

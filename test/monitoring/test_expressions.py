@@ -99,13 +99,12 @@ def test_panels_are_unique_do_not_overlap_and_use_datasource_variable():
 def test_alert_uses_existing_labels_and_links_to_runbook(name):
     rule = ALERTS[name]
     assert set(re.findall(r"\$labels\.(\w+)", str(rule["annotations"]))) <= labels_of(promql.parse(rule["expr"]))
-    link, page = rule["annotations"]["runbook_url"], (ROOT / "docs/guides/monitoring.md").read_text()
+    link = rule["annotations"]["runbook_url"]
     selector = re.search(r'condition="(\w+)"', rule["expr"])
     condition = selector[1] if selector else name
     if condition in LABEL_VALUES["condition"]:
         assert link == f"docs/reference/reasons.md#{condition.lower()}"
-        after, severity = rule.get("for", "0m"), rule["labels"]["severity"]
-        assert f"| [{name}](../{link.removeprefix('docs/')}) | {after} | {severity} |" in page
     else:
-        assert link == f"docs/guides/monitoring.md#{name.lower()}"
-        assert f"\n### {name}\n" in page
+        page, anchor = link.split("#")
+        assert anchor == name.lower()
+        assert f"\n### {name}\n" in (ROOT / page).read_text()

@@ -63,7 +63,8 @@ def send_one(receiver, url, payload_format, message):
 
 
 def test_documented_events_are_sent_once_per_slot_and_day(receiver):
-    listed = re.findall(r"^\| \[(\w+)\]", (DOCS / "guides/notifications.md").read_text("utf-8"), re.MULTILINE)
+    section = (DOCS / "guides/notifications.md").read_text("utf-8").partition("## Events")[2]
+    listed = re.findall(r"`(\w+)`", section)
     assert set(listed) == DEDUPE_SECONDS_BY_REASON.keys()
     sender = NotifierHarness(receiver.url)
     with run_in_thread(sender.run):

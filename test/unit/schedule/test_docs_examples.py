@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from doc_snippets import documented_manifest
 from rich.console import Console
 
 from homelab_api.fivespot.v1beta1 import Schedule, ScheduledMachine
@@ -27,8 +28,8 @@ OFFICE = ScheduledMachine.from_json(yaml.safe_load(BLOCKS[0][1]))
 
 
 def test_all_examples_are_found():
-    assert len(EXAMPLES) == 6
-    assert sum(kind == "yaml" for kind, _ in BLOCKS) == 8
+    assert len(EXAMPLES) == 2
+    assert sum(kind == "yaml" for kind, _ in BLOCKS) == 3
 
 
 @pytest.mark.parametrize(("text", "expected"), EXAMPLES)
@@ -56,7 +57,6 @@ def test_documented_chart_matches_first_example():
     assert f"\n\n{chart}\n\nNow: {describe_next_change(calendar, now, None, now)}.\n" in BLOCKS[1][1]
 
 
-def test_documented_error_messages_match_real_ones():
-    fields = {"timezone": "europe/berlin", "daysOfWeek": ["Monday-Friday"], "hoursOfDay": ["9"]}
-    spec = OFFICE.spec.model_copy(update={"schedule": Schedule.model_validate(fields), "node_drain_timeout": "1h30m"})
-    assert "\n".join(map(str, validate_spec(spec))) + "\n" in [text for _, text in BLOCKS]
+def test_cluster_api_example_is_valid():
+    machine = ScheduledMachine.from_json(documented_manifest("integrations/cluster-api.md", "night-worker"))
+    assert validate_spec(machine.spec, machine.name) == []

@@ -76,7 +76,7 @@ spec:
         - alert: HomelabAutoscalerCertificateExpiring
           annotations:
             description: 'Cluster Autoscaler loads its certificate only at startup. Restart it after the certificate is renewed.'
-            runbook_url: 'docs/guides/monitoring.md#certificateexpiring'
+            runbook_url: 'docs/integrations/cluster-autoscaler.md#certificateexpiring'
             summary: 'The gRPC {{ "{{" }} $labels.certificate }} certificate expires within two weeks'
           expr: 'min by (certificate) (homelab_autoscaler_provider_certificate_expiry_timestamp_seconds) - time() < 14 * 86400'
           for: '1h'
@@ -199,7 +199,7 @@ spec:
         - alert: HomelabAutoscalerRemovalBlocked
           annotations:
             description: 'A PodDisruptionBudget is a common cause. The ScheduledMachine''s MachineReady condition shows what blocks the removal.'
-            runbook_url: 'docs/guides/monitoring.md#removalblocked'
+            runbook_url: 'docs/integrations/cluster-api.md#removalblocked'
             summary: 'The Cluster API machine of ScheduledMachine {{ "{{" }} $labels.schedule }} cannot be removed'
           expr: 'max by (schedule) (homelab_autoscaler_schedule_removal_blocked) == 1'
           for: '1h'
@@ -208,7 +208,7 @@ spec:
         - alert: HomelabAutoscalerScheduleProviderUnresolved
           annotations:
             description: 'The machine keeps its last state. The ScheduledMachine''s SpotScheduleResolved condition shows the cause and the fix.'
-            runbook_url: 'docs/guides/monitoring.md#scheduleproviderunresolved'
+            runbook_url: 'docs/integrations/schedule-providers.md#scheduleproviderunresolved'
             summary: 'The schedule provider of ScheduledMachine {{ "{{" }} $labels.schedule }} gives no answer'
           expr: 'max by (schedule) (homelab_autoscaler_schedule_provider_unresolved) == 1'
           for: '15m'
