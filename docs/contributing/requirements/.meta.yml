@@ -1,2 +1,0 @@
-search:
-  exclude: true
