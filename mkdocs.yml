@@ -117,8 +117,6 @@ nav:
       - troubleshooting/machine-does-not-wake.md
       - troubleshooting/machine-stays-on.md
       - troubleshooting/power-jobs.md
-      - troubleshooting/permissions.md
-      - troubleshooting/faq.md
   - Reference:
       - reference/cli.md
       - reference/helm-values.md
