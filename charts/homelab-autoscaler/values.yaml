@@ -49,7 +49,7 @@ clusterAutoscaler:
   enabled: false
   # Kubernetes version that selects the image and RBAC rules of Cluster Autoscaler, for example 34 or "1.34". Defaults to the cluster's version. Set it if you use `helm template` without `--kube-version`.
   kubernetesMinor: ''
-  # Taint keys that a node has while it starts. List every key from `spec.nodeReadinessTaints` of your Groups.
+  # Taint keys that a node has while it starts. List every key from `spec.nodeReadinessTaints` of your pools.
   startupTaints:
   - node.cilium.io/agent-not-ready
   image:
@@ -112,7 +112,7 @@ webUI:
     host: ''
     # IngressClass. Defaults to the cluster's default class.
     className: ''
-    # Secret with the host's certificate. Defaults to that of the controller.
+    # Secret with the host's certificate. Defaults to the ingress controller's.
     tlsSecretName: ''
     # Annotations for the Ingress.
     annotations: {}
@@ -458,5 +458,5 @@ fullnameOverride: ''
 # Additional labels for all objects.
 commonLabels: {}
 
-# Additional objects, each rendered as a template. For Groups and machines, use the `homelab-pools` chart.
+# Additional objects, each rendered as a template. For pools and machines, use the `homelab-pools` chart.
 extraObjects: []

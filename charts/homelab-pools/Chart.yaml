@@ -1,6 +1,6 @@
 apiVersion: v2
 type: application
 name: homelab-pools
-description: Groups, machines and schedules for Homelab Autoscaler. Install the homelab-autoscaler chart first.
+description: Pools, machines and schedules for Homelab Autoscaler. Install the homelab-autoscaler chart first.
 version: 0.2.0
 kubeVersion: ">=1.30.0-0"

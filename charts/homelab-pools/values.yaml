@@ -6,7 +6,7 @@ namespace: homelab-pools
 # If this is false, Helm deletes the object. Deleting a machine or its schedule drains the machine and powers it off.
 keep: true
 
-# Groups by name. Each entry is the spec of a Group, plus `machines`, which has the spec of each slot by name.
+# Pools by name. Each entry is the spec of a `Group`, plus `machines`, which has the spec of each slot by name.
 # `adoptRunningMachines` defaults to true, and `manualPowerOn` to `{keepFor: 2h}`. Use `manualPowerOn: {}` to turn that
 # off. A machine's `kubernetesNodeName` defaults to its name.
 groups: {}

@@ -140,7 +140,7 @@ VALUES = (
     ChartValue(
         "clusterAutoscaler.startupTaints",
         sorted({taint.key for taint in GroupSpec().node_readiness_taints}),
-        "Taint keys that a node has while it starts. List every key from `spec.nodeReadinessTaints` of your Groups.",
+        "Taint keys that a node has while it starts. List every key from `spec.nodeReadinessTaints` of your pools.",
         {"items": {"type": "string", "pattern": "^[-A-Za-z0-9_./]+$"}},
     ),
     *_image_values(
@@ -166,7 +166,7 @@ VALUES = (
     ChartValue("webUI.ingress.host", "", "Host name of the web UI, for example `machines.example.com`.", _HOST),
     ChartValue("webUI.ingress.className", "", "IngressClass. Defaults to the cluster's default class."),
     ChartValue(
-        "webUI.ingress.tlsSecretName", "", "Secret with the host's certificate. Defaults to that of the controller."
+        "webUI.ingress.tlsSecretName", "", "Secret with the host's certificate. Defaults to the ingress controller's."
     ),
     ChartValue("webUI.ingress.annotations", {}, "Annotations for the Ingress.", _ANNOTATIONS),
     ChartValue("webUI.httpRoute.enabled", False, "Create a Gateway API HTTPRoute for the web UI."),
@@ -428,7 +428,7 @@ VALUES = (
     ChartValue(
         "extraObjects",
         [],
-        "Additional objects, each rendered as a template. For Groups and machines, use the `homelab-pools` chart.",
+        "Additional objects, each rendered as a template. For pools and machines, use the `homelab-pools` chart.",
         {"items": {"type": ["object", "string"]}},
     ),
 )

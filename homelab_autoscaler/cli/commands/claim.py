@@ -82,7 +82,7 @@ def claim(
     context: ContextOption = None,
     namespace: NamespaceOption = None,
 ) -> None:
-    """Power on machines and keep them on until you run `unclaim`. Cluster Autoscaler does not remove them.
+    """Power on machines and keep them on until you run `unclaim`, even if they are idle.
 
     If the claim fails, for example in a power cut, the operator claims the machine again.
 
@@ -210,8 +210,8 @@ def unclaim(
 ) -> None:
     """Release the active claims of machines. The operator drains the machines and powers them off.
 
-    A pending pod, Cluster Autoscaler or a schedule may claim a machine again. To prevent that, use `keep-off`. A claim
-    that was shed in a power cut is not restored.
+    A pending pod or a schedule may claim a machine again. To prevent that, use `keep-off`. A claim
+    that a power cut has interrupted is not restored.
 
     With --pool, a machine stays on if a pod or its schedule needs it, or if you have claimed it by name.
 

@@ -151,7 +151,7 @@ def teardown(
 
 @app.command()
 def pool(
-    name: Annotated[str, typer.Argument(help="Name of the new Group.")],
+    name: Annotated[str, typer.Argument(help="Name of the new pool.")],
     *,
     from_nodes: Annotated[
         str, typer.Option("--from-nodes", metavar="SELECTOR", help="Label selector for the nodes, such as rack=cellar.")
@@ -163,7 +163,7 @@ def pool(
     context: ContextOption = None,
     namespace: NamespaceOption = None,
 ) -> None:
-    """Print a Group and slots for existing nodes, as a template that you complete in an editor.
+    """Print a pool and its slots for existing nodes, as a template that you complete in an editor.
 
     Required values are set to REPLACE-ME. To discover them and create the Secrets too, use `init` instead. Nodes that
     must stay on are skipped and listed on stderr.
@@ -260,12 +260,12 @@ def startup_taints(
     context: ContextOption = None,
     namespace: NamespaceOption = None,
 ) -> None:
-    """Print a `--startup-taint` flag for Cluster Autoscaler for each key in the Groups' `nodeReadinessTaints`.
+    """Print a `--startup-taint` flag for Cluster Autoscaler for each key in the pools' `nodeReadinessTaints`.
 
-    Without FILE, the Groups are read from the cluster.
+    Without FILE, the pools are read from the cluster.
 
     Examples:
-        # Print the flags for the Groups in the cluster
+        # Print the flags for the pools in the cluster
         homelab-autoscaler manifests startup-taints
     """
     if files:
