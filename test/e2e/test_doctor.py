@@ -43,7 +43,8 @@ def test_documented_power_commands_work_and_do_not_leak_password(lab):
     test_commands = documented_commands("guides/power/test.md", "homelab-autoscaler")
     report_commands = documented_commands("guides/power/report.md", "homelab-autoscaler")
     for line in (
-        *dict.fromkeys(test_commands + report_commands),  # Both pages have the power test. Run it once.
+        *test_commands,
+        *report_commands,
         *documented_commands("troubleshooting/power-jobs.md", "homelab-autoscaler"),
         *documented_commands("guides/power/power-failure.md", "homelab-autoscaler"),
     ):

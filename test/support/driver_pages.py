@@ -10,7 +10,7 @@ import subprocess
 from dataclasses import dataclass
 
 import yaml
-from doc_snippets import DOCS, code_blocks
+from doc_snippets import DOCS, code_blocks, documented_manifest
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Node
@@ -20,6 +20,7 @@ from homelab_autoscaler.power.request import PowerAction
 PAGES = DOCS / "guides" / "power"
 _ADDRESS_FIELDS = {"address", "broker", "host", "port", "endpoints", "hostKey"}
 _TRUST_FIELDS = {"caSecretName", "certificateSha256", "insecureSkipVerify"}
+_HOST_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO6n3BFXYGOkQGZ9dNWnYDbb1U2fvB1xN2Pz0r8MnJ6q"
 
 
 def shell_commands(page):
@@ -31,7 +32,23 @@ def shell_commands(page):
 
 def yaml_documents(page):
     """Return the documents in a page's YAML blocks. Tags of other programs, such as `!secret`, are not supported."""
-    return [body for text in code_blocks(PAGES / page, "yaml", nested=True) for body in yaml.safe_load_all(text)]
+    return [body for text in code_blocks(PAGES / page, "yaml", nested=True) for body in complete_example(text)]
+
+
+def complete_example(text):
+    """Return the documents of a YAML block. A bare `spec` becomes a slot and its Secrets, as index.md instructs."""
+    documents = list(yaml.safe_load_all(text.replace("HOST_KEY", _HOST_KEY)))
+    if not text.startswith("spec:"):
+        return documents
+    slot = documented_manifest(PAGES / "wake-on-lan.md", "mini-1") | documents[0]
+    slot["metadata"]["name"] = slot["spec"]["kubernetesNodeName"]
+    secrets = [
+        {"kind": "Secret", "metadata": {"name": name}, "stringData": dict.fromkeys(keys.split(", "), "change-me")}
+        for name, keys in re.findall(r"secretName: (\S+) +# keys: (.+)", text)
+    ]
+    if "homelab-ssh" in text:
+        secrets.append(documented_manifest(PAGES / "wake-on-lan.md", "homelab-ssh"))
+    return [slot, *secrets]
 
 
 def _replaced(text, replacements):
@@ -107,7 +124,7 @@ class PageSlot:
             devices: Each one replaces the address in the steps of its driver. It also provides the values, but not the
                 keys, of the Secret of these steps.
             replace: Further example values to replace in the slot, such as the host in a URL.
-            secrets: The contents of Secrets that the page creates with a command, by name.
+            secrets: The contents of Secrets that no device provides, by name.
         """
         slot = yaml.safe_load(_replaced(yaml.safe_dump(self.manifest, width=4096), replace or {}))
         mounted = {}

@@ -5,7 +5,7 @@ import re
 import pytest
 import yaml
 from doc_snippets import DOCS, code_blocks
-from driver_pages import PageCommand, PageSlot, PageYaml, shell_commands, yaml_documents
+from driver_pages import PageCommand, PageSlot, PageYaml, complete_example, shell_commands, yaml_documents
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node
@@ -20,7 +20,7 @@ NOT_RUN = {"proxmox.md": {"pveum"}}
 """Programs that exist only on a vendor's machine, so the tests cannot run them."""
 COUNTERPARTS = ("Real server", "Third-party simulator", "Recorded responses", "Our own stand-in", "Nothing")
 BLOCKS = [
-    pytest.param(page.name, list(yaml.safe_load_all(text)), id=f"{page.stem}-{number}")
+    pytest.param(page.name, complete_example(text), id=f"{page.stem}-{number}")
     for page in PAGES
     for number, text in enumerate(code_blocks(page, "yaml"))
 ]

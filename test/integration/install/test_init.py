@@ -13,7 +13,7 @@ from devices.ipmi import IpmiBmc
 from devices.openssh import OpenSshMachine
 from devices.sushy import SushyBmc
 from devices.talos import TalosMachine
-from doc_snippets import code_blocks
+from driver_pages import yaml_documents
 from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 from terminal import run_in_terminal
 
@@ -282,20 +282,17 @@ def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_acce
 def test_recipes_for_http_can_be_given_as_flags(lab):
     recipes, flags = {}, []
     (lab.folder / "value").write_text("s3cret")
-    for block in code_blocks("guides/power/http-recipes.md", "yaml"):
-        for body in yaml.safe_load_all(block):
-            if body.get("kind") != "Node":
-                continue
-            drivers = {name: one for _, name, one in SlotPower.model_validate(body["spec"]["power"]).drivers()}
-            node = lab.machine(len(recipes))
-            recipes[node] = drivers
-            flags += [f"--power={node}:{'+'.join(drivers)}"]
-            flags += [f"--secret-file={node}:http.{key}=value" for key in ("username", "password")]
-            for driver, settings in drivers.items():
-                texts = {
-                    name: value if isinstance(value, str) else json.dumps(value) for name, value in settings.items()
-                }
-                flags += [f"--set={node}:{driver}.{name}={text}" for name, text in texts.items()]
+    for body in yaml_documents("http-recipes.md"):
+        if body.get("kind") != "Node":
+            continue
+        drivers = {name: one for _, name, one in SlotPower.model_validate(body["spec"]["power"]).drivers()}
+        node = lab.machine(len(recipes))
+        recipes[node] = drivers
+        flags += [f"--power={node}:{'+'.join(drivers)}"]
+        flags += [f"--secret-file={node}:http.{key}=value" for key in ("username", "password")]
+        for driver, settings in drivers.items():
+            texts = {name: value if isinstance(value, str) else json.dumps(value) for name, value in settings.items()}
+            flags += [f"--set={node}:{driver}.{name}={text}" for name, text in texts.items()]
 
     lab.init(*flags, "--print-secrets")
 

@@ -155,8 +155,9 @@ def test_documented_slot_works_with_only_the_documented_privileges(runner, fakep
     address = {"10.0.0.11:8006": fakepve.url.removeprefix("https://")}
     fingerprint = PageCommand("proxmox.md", "openssl").run(address).strip().partition("=")[2].replace(":", "")
     replace = address | {slot.manifest["spec"]["power"]["proxmox"]["certificateSha256"]: fingerprint}
-    assert slot.run(runner, PowerAction.ON, replace=replace) is ExitCode.DONE, runner.messages
+    secrets = {"proxmox": {"tokenId": token_id, "token": fakepve.apitokens[token_id]}}
+    assert slot.run(runner, PowerAction.ON, replace=replace, secrets=secrets) is ExitCode.DONE, runner.messages
     assert guest.status == "running"
     guest.node = "pve2"
-    assert slot.run(runner, PowerAction.OFF, replace=replace) is ExitCode.DONE, runner.messages
+    assert slot.run(runner, PowerAction.OFF, replace=replace, secrets=secrets) is ExitCode.DONE, runner.messages
     assert guest.status == "stopped"

@@ -181,7 +181,8 @@ def test_documented_login_and_suspend_slot_work(runner, tmp_path):
         PageCommand("ssh.md", "ssh").run({"key": f"{tmp_path}/user", "autoscaler@10.0.0.32": f"{trust} 127.0.0.1"})
         host.machine.ignores_commands = False
         (tmp_path / "ledger").unlink()
-        assert PageSlot("sleep.md", "desk-6").run(runner, PowerAction.OFF, host) is ExitCode.DONE, runner.messages
+        slot = PageSlot("sleep.md", "desk-6")
+        assert slot.run(runner, PowerAction.OFF, host, replace={"autoscaler": "root"}) is ExitCode.DONE, runner.messages
     assert (tmp_path / "asked").read_text().splitlines() == ["true", "sudo -n systemctl suspend"]
 
 

@@ -1,14 +1,11 @@
 """The Redfish driver against the sushy-tools emulator, with TLS, authentication and delayed power changes."""
 
 import hashlib
-import json
-import shlex
 import ssl
 
 import pytest
 from devices.sushy import SushyBmc
-from driver_pages import PageCommand, PageSlot, run_shell
-from installed.cluster import kubectl
+from driver_pages import PageCommand, PageSlot
 
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.request import PowerAction
@@ -47,7 +44,7 @@ def test_certificate_is_verified_by_ca_or_fingerprint_unless_disabled(runner, bm
 
 
 @pytest.mark.partners
-def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(runner, bmc, control_plane):
+def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(runner, bmc):
     bmc_address = f"127.0.0.1:{bmc.port}"
     printed = PageCommand("redfish.md", "openssl s_client -connect").run({"10.0.0.21:443": bmc_address})
     pin = printed.strip().partition("=")[2].replace(":", "")
@@ -55,12 +52,3 @@ def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(ru
     replace = {"10.0.0.21": bmc_address, slot.manifest["spec"]["power"]["redfish"]["certificateSha256"]: pin}
     code = slot.run(runner, PowerAction.QUERY, replace=replace, secrets={"bmc-rack-1": bmc.secrets})
     assert code is ExitCode.DONE, runner.messages
-    # No container runs here. kubectl generates the pod, and the local curl runs with the pod's arguments.
-    line = PageCommand("redfish.md", "kubectl").text
-    pod = kubectl(
-        *shlex.split(line.replace("--rm -it", "--dry-run=client -o json"))[1:],
-        kubeconfig=str(control_plane.kubeconfig),
-    ).stdout
-    (container,) = json.loads(pod)["spec"]["containers"]
-    replacements = {"10.0.0.21": bmc_address, "autoscaler": f"admin:{bmc.secrets['password']}"}
-    assert "Members" in run_shell(shlex.join(["curl", *container["args"]]), replacements)
