@@ -2,12 +2,33 @@
 apiVersion: infra.homecluster.dev/v2alpha1
 kind: Group
 metadata:
-  name: gpu
+  name: ollama
   namespace: homelab-pools
 spec:
-  adoptRunningMachines: true
+  adoptRunningMachines: true  # do not power off a running machine when it is added
+  manualPowerOn: {keepFor: 2h}  # after you press the power button
   wakeOnDemand:
     idleTimeout: 2m  # starts when KEDA has deleted the pod
   nodeTaints:
     # Keeps other pods off the machine. NVIDIA's device plugin tolerates this key.
     - {key: nvidia.com/gpu, value: present, effect: NoSchedule}
+---
+apiVersion: infra.homecluster.dev/v2alpha1
+kind: Node  # a slot, which describes one machine
+metadata:
+  name: ollama-1
+  namespace: homelab-pools
+  labels: {infra.homecluster.dev/group: ollama}
+spec:
+  kubernetesNodeName: ollama-1
+  watts: {idle: 90, standby: 2}
+  nodeCapacity: {cpu: "16", memory: 64Gi, nvidia.com/gpu: "1"}  # optional once the node has been ready
+  power:
+    startup:
+      wakeOnLan: {mac: "52:54:00:00:02:11"}
+    shutdown:
+      ssh:
+        host: 192.0.2.11
+        user: autoscaler
+        secretName: ollama-ssh
+        hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAINjOFfyhHM/pJajyPh0GaZZNTAXZN85+3icn0iv9Rvym

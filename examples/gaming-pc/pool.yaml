@@ -1,0 +1,33 @@
+# A PC that runs pods while its owner is away. See docs/use-cases/gaming-pc.md.
+apiVersion: infra.homecluster.dev/v2alpha1
+kind: Group
+metadata:
+  name: desktops
+  namespace: homelab-pools
+spec:
+  adoptRunningMachines: true  # do not power off a running machine when it is added
+  wakeOnDemand:
+    idleTimeout: 10m
+  nodeTaints:
+    - {key: interruptible, value: "true", effect: NoSchedule}  # a reclaim deletes pods at once
+---
+apiVersion: infra.homecluster.dev/v2alpha1
+kind: Node  # a slot, which describes one machine
+metadata:
+  name: gaming-pc
+  namespace: homelab-pools
+  labels: {infra.homecluster.dev/group: desktops}
+spec:
+  kubernetesNodeName: gaming-pc
+  watts: {idle: 80, standby: 2}
+  killIfCommands: ["comm:steam"]  # these programs reclaim the PC, and are never killed
+  nodeCapacity: {cpu: "16", memory: 32Gi}  # optional once the node has been ready
+  power:
+    startup:
+      wakeOnLan: {mac: "52:54:00:00:02:41"}
+    shutdown:
+      ssh:
+        host: 192.0.2.41
+        user: autoscaler
+        secretName: desktops-ssh
+        hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKF4GWIgh+6VVH65oN8rd/86s24rV/KM79fwxGWshre2
