@@ -109,7 +109,7 @@ lint: $(PROJECT_ENV) $(addprefix $(INSTALLED)-,runtime test lint) lint-text ## C
 	@# The rule against importing private names is in preview. Preview mode would also change the other rules.
 	@$(BIN)/ruff check --preview --select PLC2701 .
 	@$(BIN)/mypy
-	@$(BIN)/mypy examples/*/*.py
+	@$(BIN)/mypy sandbox/examples/*/*.py test/integration/runtime/mirror/mirror.py
 	@$(BIN)/lint-imports
 
 .PHONY: format

@@ -66,7 +66,7 @@ def test_declared_dependencies_match_imports(folder, distribution_of):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("folder", ["examples", "hack", "test"])
+@pytest.mark.parametrize("folder", ["sandbox/examples", "hack", "test"])
 def test_development_code_imports_only_declared_packages(folder, distribution_of):
     declared = set()
     for path in (ROOT / "pyproject.toml", *ROOT.glob("*/pyproject.toml")):

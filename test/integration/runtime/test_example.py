@@ -1,4 +1,4 @@
-"""Tests the example operator in examples/mirror on any control plane."""
+"""Tests the example operator in mirror/ on any control plane."""
 
 import contextlib
 import importlib.util
@@ -11,7 +11,7 @@ from runtime_helpers import eventually
 from homelab_autoscaler.runtime import ManagerOptions, MergePatch, NotFoundError
 from homelab_autoscaler.runtime.recorder import CoreEvent
 
-EXAMPLE = Path(__file__).parents[3] / "examples" / "mirror"
+EXAMPLE = Path(__file__).parent / "mirror"
 
 
 def import_example():

@@ -19,8 +19,8 @@ def test_every_requirement_has_a_test_and_every_marker_has_a_requirement():
 
 
 def test_documentation_does_not_name_tests():
-    """The exceptions are a tutorial's own tests, the files in examples/, and program output in `text` blocks."""
-    examples = {path.stem for path in ROOT.glob("examples/**/test_*.py")}
+    """The exceptions are a tutorial's own tests, the sandbox examples, and program output in `text` blocks."""
+    examples = {path.stem for path in ROOT.glob("sandbox/examples/**/test_*.py")}
     named = {}
     for page in [*ROOT.glob("*.md"), *ROOT.glob("[!.]*/README.md"), *ROOT.glob("docs/**/*.md")]:
         text = re.sub(r"^```text$.*?^```$", "", page.read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)

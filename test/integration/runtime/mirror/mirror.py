@@ -1,7 +1,7 @@
 """An example operator that copies a ConfigMap to other namespaces. It uses only the `runtime` package.
 
-    kubectl apply -f examples/mirror/crd.yaml
-    python examples/mirror/mirror.py
+    kubectl apply -f test/integration/runtime/mirror/crd.yaml
+    python test/integration/runtime/mirror/mirror.py
 
 A `Mirror` names a ConfigMap in its own namespace and a list of target namespaces. Copies are updated with the source,
 re-created if deleted, and removed with the Mirror. Owner references cannot cross namespaces, so a finalizer does the
