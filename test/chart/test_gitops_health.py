@@ -1,6 +1,6 @@
 """The health checks of the GitOps guide, evaluated against objects that a running operator maintains.
 
-Argo CD runs the guide's script in a Lua 5.1 interpreter. Flux uses kstatus, as does `helm --wait`.
+Argo CD runs the script of examples/argocd in a Lua 5.1 interpreter. Flux uses kstatus, as does `helm --wait`.
 """
 
 import json
@@ -9,8 +9,8 @@ import subprocess
 from datetime import UTC, datetime
 
 import pytest
-from doc_snippets import documented_manifest
-from installed.cluster import InstalledCluster
+import yaml
+from installed.cluster import ROOT, InstalledCluster
 
 from homelab_api import names
 from homelab_api.crd import DEFINITIONS
@@ -49,7 +49,7 @@ def lua_literal(value):
 def argo_cd_health(obj):
     """Run the documented script for the object's kind. As in Argo CD, it cannot use Lua's optional libraries."""
     key = f"resource.customizations.health.{obj['apiVersion'].partition('/')[0]}_{obj['kind']}"
-    script = documented_manifest("guides/gitops.md", "argocd-cm")["data"][key]
+    script = yaml.safe_load((ROOT / "examples/argocd/health-checks.yaml").read_text())["data"][key]
     check = f"setfenv(assert(loadstring({lua_literal(script)})), {{obj={lua_literal(obj)}, ipairs=ipairs}})"
     program = f"io.write({check}().status)"
     return subprocess.run(["lua5.1", "-"], input=program, stdout=subprocess.PIPE, text=True, check=True).stdout

@@ -59,7 +59,7 @@ def _object(api_version: str, kind: str, name: str, spec: JsonObject, **metadata
 
 def pool_objects(bmc: str) -> list[JsonObject]:
     """Return the example's pool, with slots that use the Redfish server at `bmc`."""
-    group = yaml.safe_load((EXAMPLE / "pool.yaml").read_text())
+    group = next(yaml.safe_load_all((EXAMPLE / "pool.yaml").read_text()))
     group["metadata"]["namespace"] = POOL_NAMESPACE
     group["spec"]["wakeOnDemand"]["idleTimeout"] = IDLE_TIMEOUT
     bodies = [group, pool.credentials()]

@@ -1,0 +1,42 @@
+# Installs the chart that `make publish` pushes, and your pools. See docs/guides/gitops.md.
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata:
+  name: homelab-autoscaler
+  namespace: argocd
+spec:
+  project: default
+  source:
+    repoURL: registry.example/me/charts  # your registry, without oci://
+    chart: homelab-autoscaler
+    targetRevision: 0.2.0
+    helm:
+      valuesObject:
+        wakeOnLan:
+          enabled: true
+  destination:
+    server: https://kubernetes.default.svc
+    namespace: homelab-autoscaler-system
+  syncPolicy:
+    automated: {prune: false}  # deleting the CRDs deletes every slot
+    syncOptions: [CreateNamespace=true, ServerSideApply=true]
+---
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata:
+  name: homelab-pools
+  namespace: argocd
+spec:
+  project: default
+  source:
+    repoURL: https://git.example/me/cluster.git  # your repository
+    targetRevision: HEAD
+    path: homelab/pools
+  destination:
+    server: https://kubernetes.default.svc
+    namespace: homelab-pools
+  syncPolicy:
+    automated: {prune: false}  # deleting a slot powers its machine off
+    retry:  # until the operator is installed
+      limit: 10
+      backoff: {duration: 30s, factor: 2, maxDuration: 3m}

@@ -1,0 +1,180 @@
+"""Takes each use case in examples/ through a power cycle. Power Jobs and containers are simulated."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+from virtual.cluster import VirtualCluster, run_sync
+from virtual.ups import BATTERY, MAINS
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.pod_policy import PodPolicy
+from homelab_simulation.machines.spec import Behaviour, MachineSpec
+from kube_sandbox.apimachinery import objects, resources
+from kube_sandbox.apimachinery.types import ResourceInfo
+from kube_sandbox.client import MERGE_PATCH
+from kube_sandbox.kubelet.node_agent import NodeSpec
+from kube_sandbox.kubelet.runtime import RUN_SECONDS
+
+pytestmark = pytest.mark.faults
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+
+
+@pytest.fixture
+def cluster():
+    with VirtualCluster() as running:
+        running.create_namespace(POOLS_NAMESPACE)
+        policy = PodPolicy(allow_wake_on_lan=True)
+        running.assembly = replace(running.assembly, namespace=POOLS_NAMESPACE, pod_policy=policy)
+        running.start()
+        yield running
+
+
+def read(file):
+    return list(yaml.safe_load_all((EXAMPLES / file).read_text()))
+
+
+def create(cluster, *bodies):
+    for body in bodies:
+        group, _, version = body["apiVersion"].rpartition("/")
+        resource = ResourceInfo(group, version, body["kind"], f"{body['kind'].lower()}s")
+        path = resources.path(resource, objects.namespace(body))
+        run_sync(cluster.plane.server.local().create(path, body, fieldValidation="Strict"))
+
+
+def add_running_machine(cluster, slot):
+    name = objects.name(slot)
+    node = NodeSpec(slot["spec"]["kubernetesNodeName"])
+    node.capacity.update(slot["spec"].get("nodeCapacity", {}))
+    spec = MachineSpec(name, node, Behaviour(boot_seconds=20, stop_seconds=5), initially_on=True)
+    cluster.call_in_loop(lambda: cluster.room.fleet.add(spec))
+    for command in ("on", "off"):
+        cluster.set_power_script(command, name)
+
+
+def apply_pool(cluster, example):
+    """Apply the pool while its machines are running, and check that they stay on at first."""
+    bodies = read(f"{example}/pool.yaml")
+    for body in bodies:
+        if body["kind"] == "Node":
+            add_running_machine(cluster, body)
+    cluster.run(30)
+    create(cluster, *bodies)
+    cluster.run(100)
+    assert not any(ledger(cluster).values())
+
+
+def start_job(cluster, job, seconds):
+    job["spec"]["template"]["metadata"] = {"annotations": {RUN_SECONDS: str(seconds)}}
+    create(cluster, job)
+
+
+def ledger(cluster):
+    return {machine.name: cluster.commands(machine.name) for machine in cluster.room.fleet}
+
+
+def wait_for_pods(cluster, namespace, *phases):
+    def current():
+        return tuple(pod.status.phase for pod in cluster.client.list(Pod, namespace).items)
+
+    cluster.until(f"pods are {phases}", lambda: current() == phases, within=900, step=10)
+
+
+def wait_for_power(cluster, state, *machines):
+    cluster.until(state, lambda: all(cluster.power(name) == state for name in machines), within=900, step=10)
+
+
+def test_ollama_machine_is_on_until_the_deployment_is_scaled_to_zero(cluster):
+    apply_pool(cluster, "ollama")
+    wait_for_power(cluster, "off", "ollama-1")
+
+    namespace, claim, *application = read("ollama/ollama.yaml")
+    claim["spec"]["volumeName"] = "nas"  # the sandbox has no provisioner
+    volume = {"capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"], "nfs": {"server": "nas", "path": "/"}}
+    create(cluster, {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "nas"}, "spec": volume})
+    create(cluster, namespace, claim, *application)
+    wait_for_pods(cluster, "ollama", "Running")
+
+    _, scaler = read("ollama/keda.yaml")
+    target = f"/apis/apps/v1/namespaces/ollama/deployments/{scaler['spec']['scaleTargetRef']['name']}"
+    scaled_down = {"spec": {"replicas": scaler["spec"]["minReplicaCount"]}}
+    run_sync(cluster.plane.server.local().patch(target, scaled_down, MERGE_PATCH))
+    wait_for_power(cluster, "off", "ollama-1")
+    assert ledger(cluster) == {"ollama-1": ["off", "on", "off"]}
+
+
+@pytest.mark.exhaustive
+def test_one_runner_wakes_one_machine_and_three_builds_wake_both(cluster):
+    apply_pool(cluster, "ci-runners")
+    wait_for_power(cluster, "off", "ci-1", "ci-2")
+
+    (values,) = read("ci-runners/runner-values.yaml")
+    metadata = {"name": "runner", "namespace": "default"}
+    create(cluster, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, **values["template"]})
+    wait_for_pods(cluster, "default", "Running")
+    assert sorted(ledger(cluster).values()) == [["off"], ["off", "on"]]
+    cluster.client.delete(Pod, "runner", "default")
+
+    start_job(cluster, *read("ci-runners/job.yaml"), seconds=60)
+    wait_for_pods(cluster, "default", *["Succeeded"] * 3)
+    wait_for_power(cluster, "off", "ci-1", "ci-2")
+    assert ledger(cluster) == {"ci-1": ["off", "on", "off"], "ci-2": ["off", "on", "off"]}
+
+
+@pytest.mark.exhaustive
+def test_backup_that_outlasts_the_idle_timeout_finishes_before_the_power_off(cluster):
+    apply_pool(cluster, "backup")
+    *storage, cron_job = read("backup/backup.yaml")
+    create(cluster, *storage, cron_job)
+    wait_for_power(cluster, "off", "backup-1")
+
+    # The sandbox has no CronJob controller.
+    start_job(cluster, cron_job | {"kind": "Job"} | cron_job["spec"]["jobTemplate"], seconds=420)
+    wait_for_pods(cluster, "backup", "Succeeded")
+    wait_for_power(cluster, "off", "backup-1")
+    assert ledger(cluster) == {"backup-1": ["off", "on", "off"]}
+
+
+@pytest.mark.exhaustive
+def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_it(cluster):
+    cluster.create_namespace(names.AGENT_NAMESPACE)
+    apply_pool(cluster, "gaming-pc")
+    cluster.until("left to its owner", lambda: cluster.get(NodeReclaim, "gaming-pc", POOLS_NAMESPACE), step=30)
+    assert ledger(cluster) == {"gaming-pc": []}
+    cluster.press_power_button("gaming-pc")  # the first "off" in the ledger
+    wait_for_power(cluster, "off", "gaming-pc")
+
+    start_job(cluster, *read("gaming-pc/job.yaml"), seconds=300)
+    wait_for_pods(cluster, "default", "Running")
+    agent_request = {"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}}
+    cluster.client.patch(CoreNode, "gaming-pc", None, MergePatch(agent_request))
+    cluster.run(720)
+    wait_for_pods(cluster, "default", "Pending")
+    assert ledger(cluster) == {"gaming-pc": ["off", "on"]}
+
+    cluster.client.delete(NodeReclaim, "gaming-pc", POOLS_NAMESPACE)
+    wait_for_pods(cluster, "default", "Succeeded")
+    wait_for_power(cluster, "off", "gaming-pc")
+    assert ledger(cluster) == {"gaming-pc": ["off", "on", "off"]}
+
+
+@pytest.mark.exhaustive
+def test_power_cut_powers_storage_off_last_and_on_first(cluster):
+    apply_pool(cluster, "power-cut")
+
+    cluster.ups.report(BATTERY)
+    wait_for_power(cluster, "off", "compute-1")
+    assert ledger(cluster) == {"compute-1": ["off"], "storage-1": []}
+    wait_for_power(cluster, "off", "storage-1")
+
+    cluster.ups.report(MAINS)
+    wait_for_power(cluster, "up", "storage-1")
+    assert cluster.power("compute-1") == "off"
+    wait_for_power(cluster, "up", "compute-1")
+    assert ledger(cluster) == {"compute-1": ["off", "on"], "storage-1": ["off", "on"]}
