@@ -46,6 +46,10 @@ nav:
       - getting-started/install.md
   - Use cases:
       - use-cases/ollama.md
+      - use-cases/ci-runners.md
+      - use-cases/backup.md
+      - use-cases/gaming-pc.md
+      - use-cases/power-cut.md
   - Concepts:
       - concepts/index.md
       - concepts/machine-status.md
@@ -91,6 +95,7 @@ nav:
       - Install and maintain:
           - guides/node-metadata.md
           - guides/k3s.md
+          - guides/talos.md
           - guides/gitops.md
           - guides/pools-chart.md
           - guides/kustomize.md
