@@ -10,7 +10,7 @@ validation:
   absolute_links: warn
   unrecognized_links: warn
   anchors: warn
-plugins: [meta, search]
+plugins: [search]
 
 theme:
   name: material
