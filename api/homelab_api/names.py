@@ -35,6 +35,8 @@ LABEL_JOB_TYPE: Final = "type"
 """On Jobs: `startup`, `shutdown`, `reclaim` or `probe`."""
 LABEL_LEADER: Final = f"{GROUP}/leader"
 """On the leader's pod. The provider's Service selects this label."""
+LABEL_WEB_LOGIN: Final = f"{GROUP}/web-login"
+"""On the ServiceAccounts and RoleBindings that `web-login` creates: the name of the device."""
 LABEL_MANAGER: Final = f"{OPERATOR_DOMAIN}/manager"
 """On the manager's pods if the Helm chart gives them a different `app.kubernetes.io/name`."""
 

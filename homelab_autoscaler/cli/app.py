@@ -50,6 +50,7 @@ COMMANDS: Final = {
     "demo": CommandEntry(_START, "demo", "Watch the operator manage simulated machines. Needs no cluster."),
     "status": CommandEntry(_VIEW, "status", "Show the status of pools and machines."),
     "dashboard": CommandEntry(_VIEW, "dashboard", "Serve the web UI on your computer."),
+    "web-login": CommandEntry(_VIEW, "web_login", "Sign a phone in to the web UI with a QR code."),
     "energy": CommandEntry(_VIEW, "energy", "Show uptime, energy use, cost and savings."),
     "claim": CommandEntry(_CONTROL, "claim", "Power on machines and keep them on."),
     "unclaim": CommandEntry(_CONTROL, "claim", "Release claims, so that the machines power off.", "unclaim_app"),

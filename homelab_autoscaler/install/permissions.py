@@ -248,7 +248,7 @@ The agent may only change three annotations on its own Node. RBAC cannot express
 """
 
 WEB_UI_SERVICE: Final = "homelab-autoscaler-web-ui"
-"""The name of the web UI's Service and of the Secret with its certificate and session key."""
+"""The name of the web UI's Service and of the Secret with its certificate, session key and pending sign-ins."""
 WEB_UI_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, "authentication.k8s.io", "tokenreviews", ("create",), "authenticate web UI users"
@@ -261,7 +261,7 @@ WEB_UI_PERMISSIONS: Final = (
         "",
         "secrets",
         ("get", "patch"),
-        "the web UI's certificate and session key",
+        "the web UI's certificate, session key and pending sign-ins",
         (WEB_UI_SERVICE,),
     ),
 )

@@ -17,7 +17,15 @@ if TYPE_CHECKING:
     from homelab_autoscaler.web.handlers import Handlers
     from homelab_autoscaler.web.source import DataSource
 
-_STATIC_CONTENT_TYPES: Final = {"web-ui.css": "text/css", "web-ui.js": "text/javascript", "icon.svg": "image/svg+xml"}
+_STATIC_CONTENT_TYPES: Final = {
+    "web-ui.css": "text/css; charset=utf-8",
+    "web-ui.js": "text/javascript; charset=utf-8",
+    "sign-in.js": "text/javascript; charset=utf-8",
+    "app.webmanifest": "application/manifest+json",
+    "icon.svg": "image/svg+xml",
+    "icon-192.png": "image/png",
+    "icon-512.png": "image/png",
+}
 _HANDLED_PATHS: Final = (DASHBOARD, f"{DASHBOARD}/{{path:.*}}", f"{API}/{{path:.*}}")
 
 
@@ -62,4 +70,4 @@ async def _static_file(request: web.Request) -> web.Response:
     if name not in _STATIC_CONTENT_TYPES:
         raise web.HTTPNotFound
     body = (files(__package__) / "static" / name).read_bytes()
-    return web.Response(body=body, content_type=_STATIC_CONTENT_TYPES[name], charset="utf-8")
+    return web.Response(body=body, headers={"Content-Type": _STATIC_CONTENT_TYPES[name]})

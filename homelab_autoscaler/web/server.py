@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 SECURITY_HEADERS: Final = {
     "Content-Security-Policy": (
         "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src 'self'; "
-        "base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
+        "manifest-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
     ),
     "Referrer-Policy": "same-origin",  # With no-referrer, browsers send forms with `Origin: null`.
     "Cross-Origin-Opener-Policy": "same-origin",
@@ -122,8 +122,8 @@ def serve_web_ui(
         cluster = ClusterAccess(Reviewer(manager.client, manager.clock), manager.clock, settings, own_name)
         cluster.check_permissions()
         storage = load_session_storage(manager.client, exposure.namespace)
-        proxy = exposure.proxy
-        auth = ProxyAuth(cluster, storage, proxy, exposure.namespace) if proxy else SignInAuth(cluster, storage)
+        proxy, namespace = exposure.proxy, exposure.namespace
+        auth = ProxyAuth(cluster, storage, proxy, namespace) if proxy else SignInAuth(cluster, storage, namespace)
         certificates = None if exposure.plaintext else _add_certificates(manager, exposure)
     server = WebServer(address, routes, auth, certificates)
     manager.add(server, needs_leader=False)

@@ -30,7 +30,7 @@ def sign_in(chromium, port, alice_token):
         page = window.new_page()
         page.goto(f"http://127.0.0.1:{port}")
         page.get_by_label("token").fill(alice_token)
-        page.get_by_role("button", name="Sign in").click()
+        page.get_by_role("button", name="Use token").click()
         expect(page.locator("#live")).to_contain_text("Live" if options.get("java_script_enabled", True) else "As of")
         return page
 

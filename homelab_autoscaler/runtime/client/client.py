@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import closing
 from dataclasses import dataclass
+from datetime import datetime
 from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
 from homelab_api.meta import JsonObject, KubeObject
@@ -390,6 +391,10 @@ class Client:
 
     def request_token(self, namespace: str, service_account: str, seconds: int) -> str:
         """Return a new token of a ServiceAccount that is valid for `seconds`, which must be at least 600."""
+        return self.request_token_with_expiry(namespace, service_account, seconds)[0]
+
+    def request_token_with_expiry(self, namespace: str, service_account: str, seconds: int) -> tuple[str, datetime]:
+        """Like `request_token`, but also return when the token expires. The API server can shorten its lifetime."""
         body = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenRequest",
@@ -397,7 +402,8 @@ class Client:
         }
         request_info = RequestInfo("create", ServiceAccount, namespace, service_account, "token")
         path = object_path(ServiceAccount.resource, service_account, namespace, "token")
-        return str(self._request_json(request_info, "POST", path, body=body)["status"]["token"])
+        status = self._request_json(request_info, "POST", path, body=body)["status"]
+        return status["token"], datetime.fromisoformat(status["expirationTimestamp"])
 
     def read_log(self, pod: Pod, container: str, max_bytes: int) -> str:
         """Return the start of a container's log.

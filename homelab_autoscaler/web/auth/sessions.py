@@ -9,6 +9,7 @@ from aiohttp_session.cookie_storage import EncryptedCookieStorage
 
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.runtime.certs.store import SecretStore, read_entry
+from homelab_autoscaler.web.sign_in_codes import MAX_SESSION
 
 if TYPE_CHECKING:
     from aiohttp import web
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
 SESSION_COOKIE: Final = "__Host-homelab-session"
 """With this prefix, browsers do not let other subdomains set the cookie."""
 SESSION_SECONDS: Final = 14 * 24 * 3600
+"""The lifetime of a session with a pasted token."""
 _KEY_ENTRY: Final = "session.key"
 _KEY_BYTES: Final = 32
 
@@ -42,5 +44,6 @@ def load_session_storage(client: Client, namespace: str) -> CookieStorage:
     while len(key := read_entry(secret, _KEY_ENTRY)) != _KEY_BYTES:
         # If another replica wrote first, this returns what it stored.
         secret = store.write(WEB_UI_SERVICE, {_KEY_ENTRY: secrets.token_bytes(_KEY_BYTES)}, secret)
-    # With Strict, a link from another site would lead to the sign-in page.
-    return CookieStorage(key, cookie_name=SESSION_COOKIE, max_age=SESSION_SECONDS, secure=True, samesite="Lax")
+    max_age = int(MAX_SESSION.total_seconds())  # Each session stores its own end.
+    # With Strict, a link from another site or app would lead to the sign-in page.
+    return CookieStorage(key, cookie_name=SESSION_COOKIE, max_age=max_age, secure=True, samesite="Lax")

@@ -1,7 +1,8 @@
-"""Sign-in with a Kubernetes token, which is then kept in the encrypted session cookie."""
+"""Sign-in with a one-time code or a Kubernetes token. The token is then kept in the encrypted session cookie."""
 
 from __future__ import annotations
 
+import asyncio
 import re
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -13,10 +14,12 @@ from aiohttp_session import get_session, new_session
 from wtforms import PasswordField
 from wtforms.validators import Length, Regexp
 
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.web.auth.base import TOKEN_PATTERN, Authenticator, bearer_token
 from homelab_autoscaler.web.auth.csrf import CsrfForm, csrf_field
 from homelab_autoscaler.web.auth.sessions import SESSION_SECONDS
-from homelab_autoscaler.web.auth.tokens import TokenVerifier
+from homelab_autoscaler.web.auth.tokens import TokenVerifier, run_in_turn
+from homelab_autoscaler.web.sign_in_codes import Login, redeem_code
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_IN, SIGN_OUT
 
 if TYPE_CHECKING:
@@ -50,7 +53,10 @@ class _SignInForm(CsrfForm):
 class SignInAuth(Authenticator):
     """Accepts the token of a session or of the Authorization header. Sends other browsers to the sign-in page."""
 
-    def __init__(self, cluster: ClusterAccess, storage: AbstractStorage) -> None:
+    def __init__(self, cluster: ClusterAccess, storage: AbstractStorage, namespace: str) -> None:
+        self._client = cluster.reviewer.client
+        self._namespace = namespace
+        self._code_lock = asyncio.Lock()
         self._clock = cluster.clock
         self._storage = storage
         self._new_tokens = TokenVerifier(cluster)
@@ -86,19 +92,41 @@ class SignInAuth(Authenticator):
         return _page(request)
 
     async def _sign_in(self, request: web.Request) -> web.Response:
-        form = _SignInForm(request, await request.post())
+        data = await request.post()
+        if "code" in data:
+            return await self._sign_in_with_code(request, str(data["code"]))
+        form = _SignInForm(request, data)
         if not form.token.validate(form):  # The middleware has checked the CSRF token.
             return _page(request, form.token.errors[0], HTTPStatus.BAD_REQUEST)
-        token = form.token.data or ""
+        login = Login(form.token.data or "", int(self._clock.now().timestamp()) + SESSION_SECONDS)
+        rejected = "The cluster rejected this token. It may be incomplete or expired. Create a new one."
+        return await self._start_session(request, login, rejected)
+
+    async def _sign_in_with_code(self, request: web.Request, code: str) -> web.Response:
+        # One at a time, so that guesses do not crowd out the controllers' API requests.
+        login = await run_in_turn(self._code_lock, lambda: asyncio.to_thread(self._redeem, code))
+        if login is None:
+            return _page(request, "The code could not be checked. Try again.", HTTPStatus.SERVICE_UNAVAILABLE)
+        rejected = "This code is wrong, expired or already used. Run the command again to get a new one."
+        return await self._start_session(request, login, rejected)
+
+    def _redeem(self, code: str) -> Login | None:
+        """Return the code's login, which has no token if the code is invalid. Return None after an API error."""
         try:
-            user = await self._new_tokens.find_user(token)
+            return redeem_code(self._client, self._namespace, code, self._clock.now()) or Login("", 0)
+        except ApiError as error:
+            _log.warning("failed to check a sign-in code for the web UI", error=type(error).__name__)
+            return None
+
+    async def _start_session(self, request: web.Request, login: Login, rejected: str) -> web.Response:
+        try:
+            user = await self._new_tokens.find_user(login.token)
         except web.HTTPForbidden as rejection:
             return _page(request, rejection.text or "", rejection.status)
         if user is None:
-            error = "The cluster rejected this token. It may be incomplete or expired. Create a new one."
-            return _page(request, error, HTTPStatus.FORBIDDEN)
+            return _page(request, rejected, HTTPStatus.FORBIDDEN)
         session = await new_session(request)  # With a new CSRF token, in case an attacker knows the old one.
-        session.update(token=token, expires=int(self._clock.now().timestamp()) + SESSION_SECONDS)
+        session.update(token=login.token, expires=login.expires)
         _log.info("signed in to the web UI", user=user.name)
         target = request.query.get("next", "")
         raise web.HTTPSeeOther(target if _PAGE_PATH.fullmatch(target) else DASHBOARD)

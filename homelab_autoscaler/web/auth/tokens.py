@@ -7,7 +7,7 @@ import hashlib
 import re
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 import structlog
 from aiohttp import web
@@ -23,7 +23,7 @@ from homelab_autoscaler.web.auth.user import REVIEW_CACHE_SECONDS, Reviewer, Use
 from homelab_autoscaler.web.urls import DASHBOARD
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Awaitable, Callable, Iterator
     from datetime import tzinfo
 
     from homelab_api.meta import JsonObject
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 _log = structlog.get_logger("homelab_autoscaler.web")
 
+T = TypeVar("T")
 _NAMESPACE: Final = re.compile("[-a-z0-9]{0,63}")
 _TOKEN_CACHE_SIZE: Final = 512
 _REVIEW_LOCK_TIMEOUT: Final = 5.0
@@ -116,6 +117,19 @@ class ClusterUser(User):
         return self._cluster.reviewer.is_allowed(self._subject, access)
 
 
+async def run_in_turn(lock: asyncio.Lock, review: Callable[[], Awaitable[T]]) -> T | None:
+    """Run a review while holding the lock. Return None if other reviews hold the lock for too long."""
+    try:
+        async with asyncio.timeout(_REVIEW_LOCK_TIMEOUT):
+            await lock.acquire()
+    except TimeoutError:
+        return None
+    # The review keeps the lock even if the client disconnects. Otherwise a client could start many at once.
+    task = asyncio.ensure_future(review())
+    task.add_done_callback(lambda _: lock.release())
+    return await asyncio.shield(task)
+
+
 class _TokenResult(NamedTuple):
     subject: JsonObject | None
     expires_at: float
@@ -145,7 +159,7 @@ class TokenVerifier:
         if not token:
             return None
         key = hashlib.sha256(token.encode()).digest()
-        result = self._cached(key) or await self._review_in_turn(key, token)
+        result = self._cached(key) or await run_in_turn(self._review_lock, lambda: self._review_and_cache(key, token))
         if result is None or result.failed:
             raise web.HTTPServiceUnavailable(
                 text="The token could not be verified because the API server did not respond. Try again later.\n",
@@ -171,17 +185,6 @@ class TokenVerifier:
                 headers={"WWW-Authenticate": "Bearer"},
             )
         return user
-
-    async def _review_in_turn(self, key: bytes, token: str) -> _TokenResult | None:
-        try:
-            async with asyncio.timeout(_REVIEW_LOCK_TIMEOUT):
-                await self._review_lock.acquire()
-        except TimeoutError:
-            return None
-        # The review keeps the lock even if the client disconnects. Otherwise a client could start many at once.
-        review = asyncio.create_task(self._review_and_cache(key, token))
-        review.add_done_callback(lambda _: self._review_lock.release())
-        return await asyncio.shield(review)
 
     async def _review_and_cache(self, key: bytes, token: str) -> _TokenResult:
         result = self._cached(key)  # Another request may have added the result while this one waited for the lock.

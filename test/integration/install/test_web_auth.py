@@ -5,15 +5,17 @@ import ssl
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from aiohttp import web
 from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
-from installed.web import PROXY_SECRET, CookieClient
+from installed.web import PROXY_SECRET, CookieClient, web_login
 from runtime_helpers import eventually
 
 from homelab_api.core import Secret
@@ -26,6 +28,7 @@ from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, loa
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.runtime.errors import ForbiddenError, TransportError
 from homelab_autoscaler.settings import Settings
+from homelab_autoscaler.web import sign_in_codes
 from homelab_autoscaler.web.auth import csrf_field, current_user
 from homelab_autoscaler.web.auth.base import UnsafeAddressError
 from homelab_autoscaler.web.auth.proxy import SECRET_HEADER, STREAM_SECONDS
@@ -137,7 +140,7 @@ def test_session_works_on_another_replica_and_ends_with_a_sign_out(cluster, site
     response = browser.sign_in(f" {token[:50]}\n{token[50:]}\n", link.removeprefix(SIGN_IN))
     assert response.headers["Location"] == "/dashboard/machines/a/b"
     attributes = set(response.headers["Set-Cookie"].split("; "))
-    assert {"HttpOnly", "Secure", "SameSite=Lax", "Path=/", f"Max-Age={SESSION_SECONDS}"} <= attributes
+    assert {"HttpOnly", "Secure", "SameSite=Lax", "Path=/", f"Max-Age={400 * 86400}"} <= attributes
     assert token[-40:] not in str(response.headers)
     with replica(cluster, plaintext=True) as other:
         assert ":phone " in CookieClient(other.port, tls=False, **browser.cookies).page().text
@@ -243,3 +246,116 @@ def test_proxy_secret_is_read_for_each_request_and_streams_end(cluster, tmp_path
             assert b"news" not in live.read()
         file.write_text(PROXY_SECRET[::-1])
         assert proxy.page().status == 401
+
+
+def web_ui_secret(cluster):
+    return cluster.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE)
+
+
+@pytest.mark.requirement("SEC-220")
+def test_code_works_once_when_two_replicas_race_and_outlasts_a_restart(cluster, monkeypatch):
+    both_have_read, patch = threading.Barrier(2), sign_in_codes.patch_metadata
+
+    def patch_together(*arguments, **fields):
+        both_have_read.wait(TIMEOUT_SECONDS)
+        return patch(*arguments, **fields)
+
+    with replica(cluster) as first, replica(cluster) as second, ThreadPoolExecutor(4) as pool:
+        code, unused = (web_login(cluster.kubeconfig, device).code for device in ("raced", "later"))
+        browsers = [CookieClient(site.port) for site in (first, second) * 2]
+        monkeypatch.setattr(sign_in_codes, "patch_metadata", patch_together)
+        statuses = list(pool.map(lambda browser: browser.redeem(code).status, browsers))
+        monkeypatch.undo()
+    assert sorted(statuses) == [303, 403, 403, 403]
+    with replica(cluster) as restarted:
+        assert ":web-login-raced-" in CookieClient(restarted.port, **browsers[statuses.index(303)].cookies).page().text
+        assert CookieClient(restarted.port).redeem(code).status == 403
+        assert CookieClient(restarted.port).redeem(unused.lower().replace("-", " ")).status == 303
+
+
+@pytest.mark.requirement("SEC-212", "SEC-220")
+def test_guesses_and_forged_requests_change_nothing_and_codes_expire(cluster, site):
+    code, late = (web_login(cluster.kubeconfig, device).code for device in ("guessed", "late"))
+    browser, secret = CookieClient(site.port), web_ui_secret(cluster)
+    for guess in ("", "é\0", "A" * 16000, code[:-1], *secret.data):
+        assert browser.redeem(guess).status == 403
+    assert browser.redeem("A" * 17000).status == 413
+    assert browser.redeem(code, {"Sec-Fetch-Site": "same-site"}).status == 403
+    assert browser.post_form(SIGN_IN, code=code).status == 403
+    assert browser.post_json(SIGN_IN, {"code": code}).status == 400
+    browser.page(f"{SIGN_IN}?code={code}")
+    assert (browser.page().status, web_ui_secret(cluster)) == (303, secret)
+
+    site.clock.passed += 3 * 60
+    assert browser.redeem(code).status == 303
+    site.clock.passed += 2 * 60 + 2
+    assert browser.redeem(late).status == 403
+    assert not [key for key in web_ui_secret(cluster).data if key.startswith("sign-in")]
+
+
+@pytest.mark.requirement("SEC-218")
+@pytest.mark.exhaustive
+def test_guessed_codes_wait_in_one_queue_that_sessions_do_not_use(cluster, site, monkeypatch):
+    browser, started, proceed = CookieClient(site.port), [], threading.Event()
+    browser.redeem(web_login(cluster.kubeconfig, "flooded").code)
+
+    def fail_slowly(*arguments):
+        started.append(arguments)
+        assert proceed.wait(TIMEOUT_SECONDS)
+        raise TransportError("connection refused", sent=False)
+
+    monkeypatch.setattr("homelab_autoscaler.web.auth.sign_in.redeem_code", fail_slowly)
+    monkeypatch.setattr("homelab_autoscaler.web.auth.tokens._REVIEW_LOCK_TIMEOUT", 0.1)
+    with ThreadPoolExecutor(8) as pool:
+        flood = [pool.submit(CookieClient(site.port).redeem, "guess") for _ in range(8)]
+        eventually(lambda: sum(each.done() for each in flood) == 7, TIMEOUT_SECONDS, what="all but one gave up")
+        assert browser.page().status == 200
+        proceed.set()
+    assert (len(started), {each.result().status for each in flood}) == (1, {503})
+
+
+@pytest.mark.requirement("SEC-213")
+@pytest.mark.parametrize(("flags", "days"), [([], 14), (["--for=400d"], 400)])
+def test_session_of_a_code_lasts_as_long_as_requested(cluster, site, monkeypatch, flags, days):
+    browser, login = CookieClient(site.port), web_login(cluster.kubeconfig, f"days-{days}", *flags)
+    assert "Warning" not in login.text
+    browser.redeem(login.code)
+    for library in ("aiohttp_session", "cryptography.fernet"):  # Each also checks the cookie's age.
+        monkeypatch.setattr(f"{library}.time", Mock(wraps=time, time=lambda: site.clock.now().timestamp()))
+    site.clock.passed += days * 86400 - 600
+    assert browser.page().status == 200
+    site.clock.passed += 600
+    assert browser.page().status == 303
+
+
+@pytest.mark.requirement("SEC-221")
+def test_revoking_a_device_ends_its_stream_and_its_unused_code(cluster, site):
+    browser = CookieClient(site.port)
+    lost, unused, kept = (web_login(cluster.kubeconfig, device).code for device in ("lost", "unused", "lost-2"))
+    browser.redeem(lost)
+    with browser.open("/live") as live:
+        assert live.readline() == b":\n"
+        assert [web_login(cluster.kubeconfig, name, "--revoke").exit_code for name in ("unused", "lost")] == [0, 0]
+        assert [CookieClient(site.port).redeem(code).status for code in (unused, kept)] == [403, 303]
+        after_cache_expiry(site, lambda: browser.page().status == 303, "the session has ended")
+        site.streams.publish(encode_event("row", "news"))
+        assert b"news" not in live.read()
+    assert 'device "lost" not found' in web_login(cluster.kubeconfig, "lost", "--revoke").text
+
+
+@pytest.mark.usefixtures("site")
+def test_web_login_explains_bad_input_and_creates_nothing(cluster):
+    accounts = cluster.client.list(ServiceAccount).items
+    for argument, message in {
+        "--url=": "ingress: {enabled: true",
+        "--url=http://machines.example.com": "only over HTTPS",
+        "--url=https://machines.example.com@evil.example": "form https://HOST",
+        "--for=9m": "10m to 400d",
+        "--for=401d": "10m to 400d",
+        "--for=soon": "--for",
+        "--role=cluster-admin": "viewer",
+        "My Phone": "lowercase",
+    }.items():
+        result = web_login(cluster.kubeconfig, argument)
+        assert (result.exit_code != 0, message in result.text) == (True, True), result.text
+    assert cluster.client.list(ServiceAccount).items == accounts

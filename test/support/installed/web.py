@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import io
 import json
 import re
 import socket
@@ -15,6 +16,7 @@ from urllib.parse import urlencode
 from doc_snippets import code_blocks
 from http_helpers import TIMEOUT_SECONDS
 
+from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.runtime.certs.pki import create_ca, issue_server_certificate
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_IN
 from kube_sandbox.net import free_port
@@ -140,3 +142,15 @@ class CookieClient:
 
     def sign_in(self, token, query=""):
         return self.post_form(SIGN_IN + query, csrf_token=self.csrf_token(SIGN_IN), token=token)
+
+    def redeem(self, code, headers=None):
+        return self.post_form(SIGN_IN, headers, csrf_token=self.csrf_token(SIGN_IN), code=code)
+
+
+def web_login(kubeconfig, *arguments, url="https://machines.example.com"):
+    """Run `web-login`. Return its `exit_code` and `text`, and the `link` and `code` if it printed them."""
+    output = io.StringIO()
+    with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+        exit_code = main(["web-login", f"--kubeconfig={kubeconfig}", f"--url={url}", *arguments])
+    link = re.search(r"https://\S+#(\S+)", output.getvalue()) or (None, None)
+    return SimpleNamespace(exit_code=exit_code, text=output.getvalue(), link=link[0], code=link[1])
