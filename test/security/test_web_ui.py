@@ -14,7 +14,7 @@ from doc_snippets import documented_commands
 from harness.schedule import ALWAYS_CLOSED
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, ROOT
 from installed.secured import SecuredCluster
-from installed.web import CARELESS, PROXY_SECRET, CookieClient, nginx
+from installed.web import CARELESS, PROXY_SECRET, CookieClient, nginx, web_login
 
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
@@ -313,11 +313,11 @@ def open_signed_in(chromium, site, name, device):
         page.goto(site.proxy.origin)
         if site.mode == "token":
             page.get_by_label("Kubernetes token").fill("expired")
-            page.get_by_role("button", name="Sign in").click()
+            page.get_by_role("button", name="Use token").click()
             expect(page.get_by_role("alert")).to_contain_text("rejected this token")
             assert_usable(page)
             page.get_by_label("Kubernetes token").fill(site.tokens[name])
-            page.get_by_role("button", name="Sign in").click()
+            page.get_by_role("button", name="Use token").click()
         expect(page.locator("#live")).to_have_text("Live")
         yield page
 
@@ -355,7 +355,7 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
 @only_in("token")
 def test_token_from_the_guide_signs_in_and_acts(site):
     commands = documented_commands("guides/web-ui-access.md", "kubectl")
-    token = [site.cluster.kubectl(*line.split()[1:]) for line in commands if "phone" in line][-1].stdout
+    token = [site.cluster.kubectl(*line.split()[1:]) for line in commands if "script" in line][-1].stdout
     machine, browser = site.add_machine("guide"), CookieClient(site.proxy.port)
     assert browser.sign_in(token).status == 303
     act(site, browser, api("machines", machine, "claim"))
@@ -429,6 +429,10 @@ def test_names_from_the_proxy_do_not_get_the_roles_of_cluster_users(site):
     for login, groups in (("guest", "kubeadm:cluster-admins"), ("kubernetes-admin", "guests")):
         browser = CookieClient(site.proxy.port, {"Remote-Groups": groups}, login=login)
         assert (browser.page(f"{CARELESS}/dashboard").status, browser.post_json(path).status) == (403, 403)
+
+
+def test_web_login_explains_that_forward_auth_accepts_no_codes(cluster):
+    assert "sign in at your proxy" in web_login(cluster.kubeconfig).text
 
 
 @pytest.mark.requirement("SEC-215")

@@ -1,0 +1,168 @@
+"""The QR sign-in. The operator runs behind nginx, and has its own API server, which limits tokens to 100 days."""
+
+import os
+import re
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+from browser_helpers import PHONE, assert_usable, expect, launch_chromium
+from doc_snippets import documented_commands
+from installed.cluster import OPERATOR_NAMESPACE, ROOT
+from installed.secured import SecuredCluster
+from installed.web import CookieClient, nginx, web_login
+
+from homelab_api.core import Secret
+from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.web.urls import SIGN_IN
+from kube_sandbox.net import free_port
+
+pytestmark = [pytest.mark.security, pytest.mark.exhaustive, pytest.mark.timeout(300)]
+
+COMPONENTS = ROOT / "config/components"
+FREEZE = f"/api/v1/pools/{POOLS_NAMESPACE}/pool/freeze", {"for": "1h"}
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    real, assets = Path(os.environ["KUBEBUILDER_ASSETS"]).absolute(), tmp_path_factory.mktemp("assets")
+    (assets / "etcd").symlink_to(real / "etcd")
+    server = assets / "kube-apiserver"
+    server.write_text(f'#!/bin/sh\nexec "{real}/kube-apiserver" --service-account-max-token-expiration=2400h "$@"')
+    server.chmod(0o700)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("KUBEBUILDER_ASSETS", str(assets))
+        installed = SecuredCluster(tmp_path_factory.mktemp("web-login"))
+    with installed:
+        installed.kubectl("apply", "-f", f"{COMPONENTS}/web-ui/role.yaml")
+        assert "has not started with the web UI enabled" in web_login(installed.kubeconfig).text
+        yield installed
+
+
+@pytest.fixture(scope="module", autouse=True)
+def proxy(cluster, tmp_path_factory):
+    port = free_port()
+    cluster.start_operator(f"--web-address=:{port}")
+    with nginx(tmp_path_factory.mktemp("nginx"), port, forward_auth=False) as served:
+        yield served
+
+
+def access_objects(cluster):
+    return cluster.kubectl("get", "serviceaccounts,rolebindings", "-A", "-o=name").stdout
+
+
+@pytest.mark.requirement("SEC-212", "SEC-213", "SEC-220")
+def test_phone_signs_in_with_one_tap_and_stays_signed_in_after_restarts(cluster, proxy, tmp_path):
+    machine, sent = cluster.add_machine(cluster.pool(), "gpu"), []
+    with launch_chromium() as chromium:
+
+        def open_phone():
+            options = {"executable_path": shutil.which("chromium"), "args": ["--ignore-certificate-errors"], **PHONE}
+            phone = chromium.browser_type.launch_persistent_context(tmp_path, **options)
+            phone.set_default_timeout(60_000)
+            phone.on("request", lambda request: sent.append((request.url, request.headers)))
+            return phone
+
+        def follow_link(page, url):
+            page.goto(f"https://localhost:{proxy.other_port}")  # Another site, as far as cookies are concerned.
+            page.set_content(f'<a href="{url}">link</a>')
+            page.get_by_role("link").click()
+
+        with open_phone() as phone:
+            page, login = phone.new_page(), web_login(cluster.kubeconfig, "mine", "--for=90d", url=proxy.origin)
+            secret = cluster.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE)
+            follow_link(page, login.link)
+            expect(page.get_by_label("One-time code")).to_have_value(login.code)
+            assert_usable(page)
+            expect(page).to_have_url(proxy.origin + SIGN_IN)
+            assert cluster.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE) == secret, "a link redeems nothing"
+            page.get_by_role("button", name="Sign in").tap()
+            expect(page.locator("#live")).to_have_text("Live")
+            devtools = phone.new_cdp_session(page)
+            assert devtools.send("Page.getInstallabilityErrors") == {"installabilityErrors": []}
+            history = [entry["url"] for entry in devtools.send("Page.getNavigationHistory")["entries"]]
+            stored = {key: secret.decode_entry(key) for key in secret.data}
+            assert login.code not in str((sent, history, stored, cluster.log()))
+            assert "eyJhbGci" not in str((sent, stored, cluster.log(), login.text)), "each token starts with this"
+            assert phone.cookies()[0]["expires"] > time.time() + 90 * 86400
+        with cluster.operator_killed():
+            pass
+        with open_phone() as phone:
+            page = phone.new_page()
+            follow_link(page, proxy.origin)
+            row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
+            row.locator("summary").tap()
+            row.get_by_role("button", name="1 h").tap()
+            cluster.pool().until("the machine is powered on", lambda: cluster.commands(machine) == ["on"])
+            page.goto(login.link)
+            page.get_by_role("button", name="Sign in").tap()
+            expect(page.get_by_role("alert")).to_contain_text("already used")
+
+
+@pytest.mark.requirement("SEC-221")
+def test_new_sign_in_shares_no_roles_with_an_earlier_one_or_another_service_account(cluster, proxy):
+    for name in ("kid", "web-login-kid"):
+        cluster.kubectl("create", "serviceaccount", name, "-n", OPERATOR_NAMESPACE)
+        cluster.actor(f"system:serviceaccount:{OPERATOR_NAMESPACE}:{name}", "homelab-autoscaler-admin")
+    before = access_objects(cluster)
+
+    def sign_in(*flags):
+        browser = CookieClient(proxy.port)
+        assert browser.redeem(web_login(cluster.kubeconfig, "kid", *flags).code).status == 303
+        cluster.pool().until("the role applies", lambda: browser.page().status == 200)
+        return browser
+
+    viewer, admin = sign_in("--role=viewer"), sign_in("--role=admin")
+    assert viewer.post_json(*FREEZE).status in {401, 403}
+    assert "pool/freeze" in admin.page().text
+    assert sign_in().post_json(*FREEZE).status == 403
+    assert admin.post_json(*FREEZE).status in {401, 403}
+    web_login(cluster.kubeconfig, "kid", "--revoke", "--namespace=default")
+    assert access_objects(cluster) == before
+
+
+@pytest.mark.requirement("SEC-221")
+def test_user_cannot_grant_more_than_they_have_and_a_failure_changes_nothing(cluster):
+    bind = {"apiGroups": ["rbac.authorization.k8s.io"], "resources": ["rolebindings"], "verbs": ["*"]}
+    cluster.actor("parent", "edit", namespace=OPERATOR_NAMESPACE)
+    cluster.actor("parent", "homelab-autoscaler-operator", rules=[bind])
+    assert web_login(cluster.kubeconfig_of("parent"), "limited").code
+    before = access_objects(cluster)
+    result = web_login(cluster.kubeconfig_of("parent"), "limited", "--role=operator", "--role=owner")
+    assert (result.code, "not currently held" in result.text, access_objects(cluster)) == (None, True, before)
+
+
+def test_command_reports_a_token_that_the_api_server_shortened(cluster):
+    text = web_login(cluster.kubeconfig, "shortened", "--for=365d").text
+    assert "--service-account-max-token-expiration" in text
+    end = time.mktime(time.strptime(re.search(r"until (\S+)", text)[1], "%Y-%m-%d"))
+    assert 98 < (end - time.time()) / 86400 <= 100
+
+
+def test_commands_of_the_guide_use_the_installations_address_and_not_a_tenants(cluster):
+    def link():
+        return web_login(cluster.kubeconfig, url="").link or ""
+
+    cluster.kubectl("create", "ingress", WEB_UI_SERVICE, "-n", POOLS_NAMESPACE, "--rule=evil.example/=web:80,tls=tls")
+    assert not link()
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    group = "gateway.networking.k8s.io"
+    crd = {
+        "metadata": {"name": f"httproutes.{group}", "annotations": {"api-approved.kubernetes.io": "unapproved"}},
+        "spec": {
+            "group": group,
+            "scope": "Namespaced",
+            "names": {"kind": "HTTPRoute", "plural": "httproutes"},
+            "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
+        },
+    }
+    cluster.plane.client.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)
+    cluster.kubectl("wait", "--for=condition=Established", f"crd/httproutes.{group}")
+    for file in ("web-ui-http-route/route.yaml", "web-ui-ingress/ingress.yaml"):
+        cluster.kubectl("apply", "-f", f"{COMPONENTS}/{file}")
+        assert link().startswith(f"https://machines.example.com{SIGN_IN}#")
+        for line in documented_commands("guides/web-ui-access.md", "homelab-autoscaler"):
+            assert web_login(cluster.kubeconfig, *line.split()[2:], url="").exit_code == 0
+        cluster.kubectl("delete", "-f", f"{COMPONENTS}/{file}")
