@@ -13,7 +13,9 @@ from installed.cluster import OPERATOR_NAMESPACE, ROOT
 from installed.secured import SecuredCluster
 from installed.web import CookieClient, nginx, web_login
 
+from homelab_api import names
 from homelab_api.core import Secret
+from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.web.urls import SIGN_IN
@@ -166,3 +168,19 @@ def test_commands_of_the_guide_use_the_installations_address_and_not_a_tenants(c
         for line in documented_commands("guides/web-ui-access.md", "homelab-autoscaler"):
             assert web_login(cluster.kubeconfig, *line.split()[2:], url="").exit_code == 0
         cluster.kubectl("delete", "-f", f"{COMPONENTS}/{file}")
+
+
+@pytest.mark.requirement("SEC-221")
+def test_revoke_fails_if_it_finds_only_bindings(cluster):
+    cluster.kubectl("create", "rolebinding", "elsewhere", "--clusterrole=view", "--serviceaccount=other:phone")
+    cluster.kubectl("label", "rolebinding", "elsewhere", f"{names.LABEL_WEB_LOGIN}=elsewhere")
+    assert web_login(cluster.kubeconfig, "elsewhere", "--revoke").exit_code == 1
+
+
+@pytest.mark.requirement("SEC-221")
+def test_access_to_several_namespaces_must_be_requested(cluster, monkeypatch):
+    monkeypatch.setattr(Cluster, "namespaces", lambda _: ["default", POOLS_NAMESPACE])
+    before = access_objects(cluster)
+    assert "Select one with --namespace" in web_login(cluster.kubeconfig, "wide").text
+    assert access_objects(cluster) == before
+    assert f"in default, {POOLS_NAMESPACE}" in web_login(cluster.kubeconfig, "wide", "--all-namespaces").text

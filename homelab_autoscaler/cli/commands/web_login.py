@@ -123,24 +123,25 @@ def web_login(
         client = cluster.client
         operator_namespace = find_operator_namespace(client) or names.DEFAULT_NAMESPACE
         accounts = client.list(ServiceAccount, operator_namespace, label_selector=names.LABEL_WEB_LOGIN).items
-        bindings = replace(cluster, namespace=None).search(_RoleBinding)
-        earlier = [obj for obj in (*accounts, *bindings) if _device_of(obj) == device]
+        everywhere, earlier = replace(cluster, namespace=None), _of_device(accounts, device)
         if revoke:
+            _delete(client, earlier)  # This ends the token, so it must not depend on the permissions for bindings.
+            _delete(client, _of_device(everywhere.search(_RoleBinding), device))
             if not earlier:
-                raise replace(cluster, namespace=None).not_found("device", device, list(map(_device_of, accounts)))
-            _delete(client, earlier)
+                raise everywhere.not_found("device", device, list(map(_device_of, accounts)))
             typer.echo(f'Revoked the access of "{device}". Its open pages stop within a minute.')
             return
+        earlier += _of_device(everywhere.search(_RoleBinding), device)
         secret = _read_web_ui_secret(client, operator_namespace)
         origin = origin or _find_origin(client, operator_namespace)
         code, summary = _grant_access(cluster, secret, device, sorted(set(roles or [Role.OPERATOR])), lifetime)
-        _delete(client, earlier)
         link = f"{origin}{SIGN_IN}#{code}"
         _print_qr_code(link)
         typer.echo(f"Scan the QR code, or open {link}")
         typer.echo(f"The code {code} works once, within {CODE_MINUTES} minutes. Do not share it.\n\n{summary}")
         typer.echo(f"To revoke it, run: {cluster.command('web-login', device, '--revoke')}")
         if earlier:
+            _delete(client, earlier)
             warn(f'the earlier sign-in of "{device}" has ended. To add a device, pass another name.')
 
 
@@ -186,7 +187,8 @@ def _grant_access(
     cluster: Cluster, secret: Secret, device: str, roles: list[Role], lifetime: timedelta
 ) -> tuple[str, str]:
     """Create a ServiceAccount with roles. Return the code for its token, and a sentence that describes the access."""
-    client, namespaces = cluster.client, cluster.namespaces()
+    client = cluster.client
+    namespaces = cluster.namespaces() if cluster.all_namespaces else [cluster.single_namespace()]
     # With a new name, the token inherits no existing binding, and no existing token gains these roles.
     name, labels = f"web-login-{device}-{secrets.token_hex(4)}", {names.LABEL_WEB_LOGIN: device}
     account = {"metadata": {"name": name, "labels": labels}, "automountServiceAccountToken": False}
@@ -217,6 +219,10 @@ def _grant_access(
 
 def _device_of(obj: KubeObject) -> str:
     return obj.metadata.labels.get(names.LABEL_WEB_LOGIN, "")
+
+
+def _of_device(objects: Iterable[KubeObject], device: str) -> list[KubeObject]:
+    return [obj for obj in objects if _device_of(obj) == device]
 
 
 def _delete(client: Client, objects: Iterable[KubeObject]) -> None:

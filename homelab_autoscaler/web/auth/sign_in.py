@@ -100,7 +100,7 @@ class SignInAuth(Authenticator):
             return _page(request, form.token.errors[0], HTTPStatus.BAD_REQUEST)
         login = Login(form.token.data or "", int(self._clock.now().timestamp()) + SESSION_SECONDS)
         rejected = "The cluster rejected this token. It may be incomplete or expired. Create a new one."
-        return await self._start_session(request, login, rejected)
+        return await self._start_session(request, login, self._new_tokens, rejected)
 
     async def _sign_in_with_code(self, request: web.Request, code: str) -> web.Response:
         # One at a time, so that guesses do not crowd out the controllers' API requests.
@@ -108,7 +108,8 @@ class SignInAuth(Authenticator):
         if login is None:
             return _page(request, "The code could not be checked. Try again.", HTTPStatus.SERVICE_UNAVAILABLE)
         rejected = "This code is wrong, expired or already used. Run the command again to get a new one."
-        return await self._start_session(request, login, rejected)
+        # The code is used up, so its token must not wait behind the tokens of anonymous clients.
+        return await self._start_session(request, login, self._session_tokens, rejected)
 
     def _redeem(self, code: str) -> Login | None:
         """Return the code's login, which has no token if the code is invalid. Return None after an API error."""
@@ -118,9 +119,11 @@ class SignInAuth(Authenticator):
             _log.warning("failed to check a sign-in code for the web UI", error=type(error).__name__)
             return None
 
-    async def _start_session(self, request: web.Request, login: Login, rejected: str) -> web.Response:
+    async def _start_session(
+        self, request: web.Request, login: Login, verifier: TokenVerifier, rejected: str
+    ) -> web.Response:
         try:
-            user = await self._new_tokens.find_user(login.token)
+            user = await verifier.find_user(login.token)
         except web.HTTPForbidden as rejection:
             return _page(request, rejection.text or "", rejection.status)
         if user is None:

@@ -24,7 +24,7 @@ from homelab_autoscaler.cli.manager.web import parse_proxy_flags
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.notifications.certificate_expiry import EXPIRY_WARNING
-from homelab_autoscaler.runtime import Manager, ManagerOptions, SystemClock, load_config
+from homelab_autoscaler.runtime import Client, Manager, ManagerOptions, SystemClock, load_config
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.runtime.errors import ForbiddenError, TransportError
 from homelab_autoscaler.settings import Settings
@@ -359,3 +359,24 @@ def test_web_login_explains_bad_input_and_creates_nothing(cluster):
         result = web_login(cluster.kubeconfig, argument)
         assert (result.exit_code != 0, message in result.text) == (True, True), result.text
     assert cluster.client.list(ServiceAccount).items == accounts
+
+
+@pytest.mark.requirement("SEC-218")
+@pytest.mark.exhaustive
+def test_code_works_while_an_anonymous_token_is_being_reviewed(cluster, site, monkeypatch):
+    code, started, proceed = web_login(cluster.kubeconfig, "busy").code, threading.Event(), threading.Event()
+    create = Client.create_json
+
+    def delay_guess(client, kind, body, *arguments, **options):
+        if "guess" in str(body):
+            started.set()
+            assert proceed.wait(TIMEOUT_SECONDS)
+        return create(client, kind, body, *arguments, **options)
+
+    monkeypatch.setattr(Client, "create_json", delay_guess)
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(CookieClient(site.port).sign_in, "guess")
+        assert started.wait(TIMEOUT_SECONDS)
+        status = CookieClient(site.port).redeem(code).status
+        proceed.set()
+    assert status == 303
