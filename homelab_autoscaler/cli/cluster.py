@@ -18,6 +18,7 @@ from homelab_autoscaler.cli.program import program_name
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, NotFoundError
+from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -162,7 +163,7 @@ class Cluster:
     def not_found(self, noun: str, name: str, existing: Sequence[str]) -> CommandError:
         """Return the error for a name that does not exist. It suggests similar names, or lists the existing ones."""
         where = f" in namespace {self.namespace}" if self.namespace else ""
-        known = sorted(set(existing))
+        known = sorted(set(existing), key=natural_key)
         if known:
             more = ", ..." if len(known) > _MAX_LISTED_NAMES else "."
             hint = did_you_mean(name, known) or f"Available: {', '.join(known[:_MAX_LISTED_NAMES])}{more}"

@@ -19,6 +19,7 @@ from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.slot.keep_off import find_keep_off
 from homelab_autoscaler.slot.local_storage import StorageReason
 from homelab_autoscaler.slot.taint_conflicts import HIDDEN_TAINTS_FIX, describe_hidden_taints
+from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -119,7 +120,8 @@ def check_unmanaged_nodes(state: DoctorState) -> Iterator[Finding]:
         yield check.skipped("There are no pools to check.")
     elif unmanaged:
         yield check.warning(
-            f"Nodes with a pool label but no slot are never powered off: {', '.join(sorted(unmanaged))}.",
+            "Nodes with a pool label but no slot are never powered off: "
+            f"{', '.join(sorted(unmanaged, key=natural_key))}.",
             fix="Add them with `homelab-autoscaler init`, or remove their labels "
             f"{' and '.join(names.POOL_NODE_LABELS)}.",
         )
@@ -138,7 +140,8 @@ def check_job_placement(state: DoctorState) -> Iterator[Finding]:
         and _can_run_jobs(node)
     ]
     if eligible_nodes:
-        yield DoctorCheck.JOB_PLACEMENT.passed(f"Power Jobs can run on {', '.join(sorted(eligible_nodes)[:3])}.")
+        examples = sorted(eligible_nodes, key=natural_key)[:3]
+        yield DoctorCheck.JOB_PLACEMENT.passed(f"Power Jobs can run on {', '.join(examples)}.")
     else:
         yield DoctorCheck.JOB_PLACEMENT.failed(
             "No node can run power Jobs. Every node is in a pool, not Ready, cordoned or tainted.",

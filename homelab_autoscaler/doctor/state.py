@@ -29,6 +29,7 @@ from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedEr
 from homelab_autoscaler.runtime.client.reviews import ServiceAccount
 from homelab_autoscaler.schedule.validation import K0SMOTRON
 from homelab_autoscaler.slot.record import operator_only_annotations
+from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
 if TYPE_CHECKING:
@@ -238,7 +239,8 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
 def list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple[K, ...]:
     """List the objects of a kind in the pools' namespaces."""
     try:
-        return tuple(obj for namespace in target.namespaces for obj in client.list(kind, namespace).items)
+        found = (obj for namespace in target.namespaces for obj in client.list(kind, namespace).items)
+        return tuple(sorted(found, key=lambda obj: natural_key(obj.namespace, obj.name)))
     except KindNotServedError:
         return ()  # The check of the CRDs reports this.
 

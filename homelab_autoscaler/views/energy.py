@@ -30,6 +30,7 @@ from homelab_autoscaler.energy.accounting import (
     start_of_day,
     sum_tallies,
 )
+from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.util.time_zones import zone_or_utc
 from homelab_autoscaler.views.base import JsonView
 
@@ -290,7 +291,7 @@ class EnergySummary:
         usage_by_pool = defaultdict(list)
         machines = {}
         rows = []
-        for slot in sorted(slots, key=lambda slot: (slot.group, slot.name)):
+        for slot in sorted(slots, key=lambda slot: natural_key(slot.group, slot.name)):
             group = pools.get(slot.group)
             machines[slot.name] = slot_energy(slot, group, now, periods)
             usage_by_pool[slot.group].append(machines[slot.name])

@@ -18,6 +18,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 )
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.power_cut import find_power_cut
+from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Sequence
@@ -110,7 +111,7 @@ def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
     slots_by_node = _index_by(snapshot.slots, node_name_of_slot)
     pod_counts = Counter(pod.spec.node_name for pod in snapshot.pods if _is_workload_pod(pod))
     result = []
-    for slot in sorted(snapshot.slots, key=lambda slot: (slot.namespace, slot.group, slot.name)):
+    for slot in sorted(snapshot.slots, key=lambda slot: natural_key(slot.namespace, slot.group, slot.name)):
         key = f"{slot.namespace}/{slot.name}"
         owning = find_owning_claim(claims[key]) if key in claims else None
         claim = owning if owning is not None and owning.active else None

@@ -12,6 +12,7 @@ from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, 
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.runtime.isolation import SkipOnError
 from homelab_autoscaler.runtime.recorder.unreadable import UNREADABLE_OBJECT
+from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.demand import wake_on_demand_report
 from homelab_autoscaler.views.energy import EnergyUsage, sum_energy
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
@@ -70,7 +71,7 @@ class PoolReporter:
         self._cache = {key: entry for key, entry in built if entry is not None}
         entries = list(self._cache.values())
         unread_kinds = snapshot.unread
-        schedules = sorted(snapshot.schedules, key=lambda schedule: (schedule.namespace, schedule.name))
+        schedules = sorted(snapshot.schedules, key=lambda schedule: natural_key(schedule.namespace, schedule.name))
         for group in snapshot.groups:
             problems += blocking_conditions(group, GroupCondition, group.status.conditions)
         for entry in entries:
@@ -81,7 +82,9 @@ class PoolReporter:
             if (report := _build_or_report(schedule, build, problems)) is not None:
                 schedule_reports.append(report)
             problems += blocking_conditions(schedule, MachineCondition, schedule.status.conditions)
-        reclaim_reports = tuple(sorted(_reclaim_reports(snapshot), key=lambda report: (report.namespace, report.name)))
+        reclaim_reports = tuple(
+            sorted(_reclaim_reports(snapshot), key=lambda report: natural_key(report.namespace, report.name))
+        )
         problems_are_complete = unread_kinds.isdisjoint({Group, NodeClaim, ScheduledMachine})
         return PoolReport(
             counts=_count_machines(entries, snapshot),
@@ -123,7 +126,7 @@ def _group_reports(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> 
     members: dict[tuple[str, str], list[_CachedReport]] = {key: [] for key in groups}
     for entry in entries:
         members.setdefault((entry.report.namespace, entry.report.group), []).append(entry)
-    for key in sorted(members):
+    for key in sorted(members, key=lambda key: natural_key(*key)):
         energy = energy_report(sum_energy([entry.energy for entry in members[key]]))
         group = groups.get(key)
         yield GroupReport(

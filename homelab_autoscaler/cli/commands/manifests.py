@@ -32,6 +32,7 @@ from homelab_autoscaler.install.roles import (
     manager_roles,
     pool_roles,
 )
+from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
@@ -183,7 +184,7 @@ def pool(
     managed = {slot.spec.kubernetes_node_name: f"already has the slot {slot.namespace}/{slot.name}" for slot in slots}
     taken = {slot.name for slot in slots if slot.namespace == pools_namespace}
     selected = []
-    for node in sorted(nodes, key=lambda node: node.name):
+    for node in sorted(nodes, key=lambda node: natural_key(node.name)):
         if reason := exclusion_reason(node, operator_nodes) or managed.get(node.name):
             typer.echo(f"Skipped {node.name}: it {reason}.", err=True)
         else:

@@ -33,6 +33,7 @@ from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.probe_record import ProbeOutcome, ProbeResult
+from homelab_autoscaler.util.sorting import natural_key
 
 app = App()
 
@@ -95,6 +96,7 @@ def status(
             slots = [cluster.find(Node, name) for name in dict.fromkeys(machines)]
         else:
             slots = [slot for name in cluster.namespaces() for slot in cluster.client.list(Node, name).items]
+            slots.sort(key=lambda slot: natural_key(slot.namespace, slot.name))
         if debug:
             results, transcripts = probe_with_transcripts(cluster.client, cluster.clock, slots, timeout)
         elif probe:

@@ -37,6 +37,7 @@ from homelab_autoscaler.cli.output.status_table import (
 )
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.slot.freeze import Freeze, FreezeCause, find_active_freeze
+from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import to_json
 from homelab_autoscaler.views.demand import wake_on_demand_report
 from homelab_autoscaler.views.snapshot import (
@@ -184,7 +185,7 @@ def overview(snapshot: PoolSnapshot, namespace: str | None, *, wide: bool = Fals
         return Text(as_invoked(f"No machines found{where}. To add some, run `homelab-autoscaler init`."))
     lines = [
         line
-        for group in sorted(snapshot.groups, key=lambda group: (group.namespace, group.name))
+        for group in sorted(snapshot.groups, key=lambda group: natural_key(group.namespace, group.name))
         for line in _pool_lines(group, group.name if namespace else f"{group.namespace}/{group.name}", snapshot.at)
     ]
     table = pool_table(snapshot, wide=wide, with_namespace=namespace is None)

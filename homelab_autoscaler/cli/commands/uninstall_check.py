@@ -14,6 +14,7 @@ from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.help import CLUSTER_FLAGS_HEADING
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.install.roles import MANAGER
+from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.snapshot import list_if_served
 
 if TYPE_CHECKING:
@@ -72,7 +73,9 @@ def uninstall_check(
         remaining = [
             obj
             for kind in CUSTOM_RESOURCES
-            for obj in list_if_served(cluster.client, kind, namespace)
+            for obj in sorted(
+                list_if_served(cluster.client, kind, namespace), key=lambda obj: natural_key(obj.namespace, obj.name)
+            )
             if _needs_manager(obj)
         ]
     if not remaining:

@@ -16,6 +16,7 @@ from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
 from homelab_autoscaler.install.power_method import PLACEHOLDER, Operation, driver_schema
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, InvalidError, KindNotServedError, NotFoundError
+from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
@@ -62,7 +63,9 @@ class Installation:
                 f"  kubectl --namespace {self.operator_namespace} get pods"
             )
         self.operator_nodes = find_operator_nodes(client)
-        self.nodes = {node.name: node for node in sorted(client.list(CoreNode).items, key=lambda node: node.name)}
+        self.nodes = {
+            node.name: node for node in sorted(client.list(CoreNode).items, key=lambda node: natural_key(node.name))
+        }
         self.groups = {group.name: group for group in client.list(Group, self.namespace).items}
         autoscaler = find_chart_autoscaler(client, self.operator_namespace)
         self.has_autoscaler = (autoscaler is not None and autoscaler.spec.replicas != 0) or any(

@@ -48,6 +48,7 @@ from homelab_autoscaler.power.request import PowerAction
 from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
+from homelab_autoscaler.util.sorting import natural_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -183,7 +184,7 @@ class Init:
         nodes, terminal = self._installation.nodes, self._terminal
         available = []
         rows = [("NODE", "ADDRESS", "CAN BE MANAGED")]
-        for name in sorted({*nodes, *self._slots}):
+        for name in sorted({*nodes, *self._slots}, key=natural_key):
             if name in self._slots:
                 slot = self._slots[name]
                 note = f"already in {f'pool {slot.group}' if slot.name in self._applied else self._options.file}"

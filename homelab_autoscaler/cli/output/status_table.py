@@ -14,6 +14,7 @@ from homelab_api.v2alpha1 import DisplayStatus, Reason, SlotCondition
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.slot_summary import SlotSummary, summarize_slots
 
@@ -50,7 +51,7 @@ _POWER_LABELS: Final = {str(power): reason for power, reason in wording.POWER_RE
 
 def machine_rows(snapshot: PoolSnapshot) -> list[tuple[Node, SlotSummary]]:
     """Return each slot with its summary, sorted by namespace, pool and name."""
-    slots = sorted(snapshot.slots, key=lambda slot: (slot.namespace, slot.group, slot.name))
+    slots = sorted(snapshot.slots, key=lambda slot: natural_key(slot.namespace, slot.group, slot.name))
     return list(zip(slots, summarize_slots(snapshot), strict=True))
 
 
@@ -98,7 +99,7 @@ def _time_until(at: datetime | None, now: datetime) -> str | None:
 def capi_table(machines: list[ScheduledMachine], *, with_namespace: bool) -> Table:
     """Return the table of Cluster API machines, which have no slot and no known power state."""
     table = plain_table("CLUSTER API MACHINE", "CLUSTER", "PHASE")
-    for machine in machines:
+    for machine in sorted(machines, key=lambda machine: natural_key(machine.namespace, machine.name)):
         name = f"{machine.namespace}/{machine.name}" if with_namespace else f"sm/{machine.name}"
         cells = (name, machine.spec.cluster_name or "-", machine.status.phase or "-", machine.status.message)
         table.add_row(*(Text(sanitize_message(cell)) for cell in cells))
@@ -165,7 +166,7 @@ def powered_on_machines(snapshot: PoolSnapshot) -> list[PoweredOnMachine]:
     includes nodes that have the operator's label but no slot, so it also works after the CRDs are deleted.
     """
     machines = [*_powered_on_slots(snapshot), *_orphaned_nodes(snapshot)]
-    return sorted(machines, key=lambda machine: (machine.power != ON, machine.slot, machine.node))
+    return sorted(machines, key=lambda machine: (machine.power != ON, natural_key(machine.slot, machine.node)))
 
 
 def powered_on_table(machines: list[PoweredOnMachine]) -> RenderableType:

@@ -11,6 +11,7 @@ from homelab_api.v2alpha1 import Group, Node, PowerState
 from homelab_autoscaler.demand.plan import WakePlanner
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
+from homelab_autoscaler.util.sorting import natural_key
 from homelab_autoscaler.views.base import JsonView
 from homelab_autoscaler.views.demand import reported_trigger
 from homelab_autoscaler.views.explain.features import pool_conditions
@@ -107,7 +108,9 @@ def explain_pod(
         name=pod.name,
         summary=sentence(sanitize_message(wait.message)) if wait else _summary(pod, verdict.message),
         machine=slot.name if slot else None,
-        machines=tuple(_verdict(name, why, commands) for name, why in sorted(verdict.machines.items())),
+        machines=tuple(
+            _verdict(name, verdict.machines[name], commands) for name in sorted(verdict.machines, key=natural_key)
+        ),
         conditions=tuple(_conditions(pod, groups)),
         actions=(*actions, _describe_action(pod, commands)),
     )
