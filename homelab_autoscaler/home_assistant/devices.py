@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, NodeReclaim, SlotCondition
 from homelab_autoscaler.actions.claims import MAX_CLAIM_DURATION
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, source_of
@@ -104,6 +104,7 @@ class DeviceReader:
         if is_reclaimable(slot, machine.schedules):
             switches[Switch.RECLAIM] = machine.reclaim is not None and not machine.reclaim.deleting
         sensors = {
+            "running": _is_running(report) if report else None,
             "status": report.status if report else None,
             "reason": sanitize_message(report.message, MAX_STATE_LENGTH) if report else None,
             "power": report.energy.watts if report else None,
@@ -131,6 +132,15 @@ class DeviceReader:
         if kwh is not None:
             self._kwh_by_slot_uid[slot.uid] = max(round(kwh, 3), self._kwh_by_slot_uid.get(slot.uid, 0.0))
         return self._kwh_by_slot_uid.get(slot.uid)
+
+
+def _is_running(report: MachineReport) -> bool | None:
+    """Count a boot and a shutdown as running, so that automations see no unknown state in a normal power cycle."""
+    if report.on is not None or any(problem.condition == SlotCondition.POWER_UNKNOWN for problem in report.problems):
+        return report.on
+    if report.status in {DisplayStatus.BOOTING, DisplayStatus.READY, DisplayStatus.POWERING_OFF}:
+        return True
+    return False if report.status == DisplayStatus.PENDING else None
 
 
 def _hours_left(keep_off: KeepOff | None, now: datetime) -> int | None:

@@ -33,7 +33,8 @@ SWITCH_NAMES: Final = {
 _ROOT: Final = "homelab-autoscaler"
 _ORIGIN: Final = {"name": "Homelab Autoscaler", "sw_version": package_version()}
 _SWITCH_OPTIONS: Final[dict[Switch, JsonObject]] = {
-    Switch.KEEP_ON: {"icon": "mdi:power"},
+    # Not a power symbol, because this switch is off while a pod or a schedule keeps the machine on.
+    Switch.KEEP_ON: {"icon": "mdi:pin"},
     # Actions on an area, floor or device skip an entity with a category, and voice assistants do not get it.
     Switch.KEEP_OFF: {"icon": "mdi:power-off", "entity_category": "config"},
     Switch.RECLAIM: {"icon": "mdi:account", "entity_category": "config"},
@@ -52,6 +53,13 @@ _HOURS_OPTIONS: Final[JsonObject] = {
     "command_template": f"{{{{ value ~ 'h' if value else '{OFF}' }}}}",
 }
 _SENSORS: Final[dict[str, JsonObject]] = {
+    "running": {
+        "platform": "binary_sensor",
+        "name": "Running",
+        "device_class": "running",
+        "payload_on": "True",
+        "payload_off": "False",
+    },
     "status": {"name": "Status", "icon": "mdi:server", "device_class": "enum", "options": list(DisplayStatus)},
     "reason": {"name": "Reason", "icon": "mdi:information-outline"},
     "power": {"name": "Power", "device_class": "power", "state_class": "measurement", "unit_of_measurement": "W"},

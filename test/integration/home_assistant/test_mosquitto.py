@@ -171,7 +171,7 @@ def test_entities_follow_slots_and_pools_also_across_a_restart(lab, home, start_
     bridge = start_bridge()
     home.until(lambda: home.state(POOL) and home.devices().keys() == {*names, lab.machine, POOL, "other"})
     controls = {"keep-on", "keep-off", "keep_off_hours", "last_command"}
-    assert home.entities("a.b") == {"status", "reason", "power", "energy", *controls}
+    assert home.entities("a.b") == {"running", "status", "reason", "power", "energy", *controls}
     assert "reclaim_config" in home.entities(lab.machine)
 
     client.patch(Node, lab.machine, namespace, MergePatch({"spec": {"killIfCommands": None}}))

@@ -11,7 +11,7 @@ import pytest
 from devices.home_assistant import HomeAssistantProcess
 from home_assistant_bridge import PASSWORDS, Observer
 
-from homelab_api.v2alpha1 import Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.home_assistant.discovery import Topics
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
@@ -149,6 +149,21 @@ def test_machine_appears_boots_survives_restarts_and_is_removed(lab, broker, hom
     lab.pool.delete_slot(lab.machine)
     lab.pool.until("the entities are removed", lambda: not [key for key in home.states() if machine in key])
     assert home.complaints() == []
+
+
+def test_running_sensor_is_on_while_a_machine_is_on_for_a_pod(lab, home, start_bridge):
+    machine = lab.machine.replace("-", "_")
+    running, keep_on = f"binary_sensor.{machine}_running", f"switch.{machine}_keep_on"
+    lab.pool.client.patch(Group, "pool", lab.pool.namespace, MergePatch({"spec": {"wakeOnDemand": {}}}))
+    start_bridge()
+    until_states(lab, home, {running: "unknown"})
+    lab.manager()
+    until_states(lab, home, {running: "off"})
+    lab.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
+    until_states(lab, home, {running: "on", keep_on: "off", f"sensor.{machine}_status": "Ready"})
+    home.turn("on", f"switch.{machine}_keep_off")
+    until_states(lab, home, {running: "off"})
+    assert (lab.commands, home.complaints()) == (["on", "off"], [])
 
 
 def announce_plain_switches(client, lab):
