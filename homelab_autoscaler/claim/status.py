@@ -20,7 +20,9 @@ from homelab_api.conditions import merge_conditions, new_condition, sanitize_mes
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import boot_window
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.transitions import check_transition
+from homelab_autoscaler.claim.wording import describe_reason, is_failure
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, patch_metadata, reread
 from homelab_autoscaler.slot.future_times import rewound_fields
 
@@ -334,14 +336,10 @@ CLAIM_SUPERSEDED: Final = "ClaimSuperseded"
 
 def publish_created_event(recorder: EventRecorder, claim: NodeClaim) -> None:
     """Publish the ClaimCreated event. Call this once the claim has its attempt number."""
-    deadline = format_time(claim.spec.deadline_at) if claim.spec.deadline_at else "none"
-    recorder.event(
-        claim,
-        "Normal",
-        CLAIM_CREATED,
-        f"claimed slot {claim.slot_name} (source {claim.spec.request.call}, attempt {claim.status.attempt}, deadline "
-        f"{deadline})",
-    )
+    message = f"machine {claim.slot_name} was claimed by {source_of(claim).description}"
+    if claim.status.attempt > 1:
+        message += f". This is attempt {claim.status.attempt} to boot it"
+    recorder.event(claim, "Normal", CLAIM_CREATED, message)
 
 
 def publish_transition_event(recorder: EventRecorder, claim: NodeClaim) -> None:
@@ -356,32 +354,40 @@ def _event_reason_and_type(claim: NodeClaim) -> tuple[str, Literal["Normal", "Wa
             return CLAIM_BOOTING, "Normal"
         case ClaimPhase.READY:
             return CLAIM_READY, "Normal"
-        case ClaimPhase.FAILED:
-            if claim.status.reason is Reason.SUPERSEDED:
-                # A claim that had ended anyway was handed over. Any other was a duplicate.
-                had_ended = claim.deleting or claim.spec.expires_at is not None
-                return CLAIM_SUPERSEDED, "Normal" if had_ended else "Warning"
+        case ClaimPhase.FAILED if claim.status.reason is Reason.SUPERSEDED:
+            # A claim that had ended anyway, or that yields to users, was handed over. Any other was a duplicate.
+            is_handover = claim.deleting or claim.spec.expires_at is not None or source_of(claim).yields_to_users
+            return CLAIM_SUPERSEDED, "Normal" if is_handover else "Warning"
+        case ClaimPhase.FAILED if is_failure(claim.phase, claim.status.reason):
             return CLAIM_FAILED, "Warning"
-        case _:  # Completed. No transition leads to pending.
-            if claim.status.reason is Reason.CANCELLED_BY_DECREASE:
-                return CLAIM_CANCELLED, "Normal"
+        case ClaimPhase.COMPLETED if claim.status.reason is not Reason.CANCELLED_BY_DECREASE:
             return CLAIM_COMPLETED, "Normal"
+        case _:  # No transition leads to pending.
+            return CLAIM_CANCELLED, "Normal"
 
 
 def _event_message(claim: NodeClaim) -> str:
-    status = claim.status
-    parts = [f"{claim.phase} ({status.reason})", f"attempt {status.attempt}"]
-    if status.job_name:
-        parts.append(f"Job {status.job_name}")
-    if claim.phase is ClaimPhase.BOOTING and claim.spec.deadline_at:
-        parts.append(f"deadline {format_time(claim.spec.deadline_at)}")
+    status, machine = claim.status, f"machine {claim.slot_name}"
     ended_at = status.finished_at or status.ready_at
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp
+    after = ""
     if ended_at and requested_at and ended_at >= requested_at:
-        seconds = round((ended_at - requested_at).total_seconds(), 1)
-        parts.append(f"after {format_duration(timedelta(seconds=seconds))}")
-    summary = ", ".join(parts)
-    return f"{summary}: {status.message}" if status.message else summary
+        after = f" after {format_duration(timedelta(seconds=round((ended_at - requested_at).total_seconds())))}"
+    if claim.phase is ClaimPhase.BOOTING:
+        deadline = f", and must be ready by {format_time(claim.spec.deadline_at)}" if claim.spec.deadline_at else ""
+        return f"{machine} is being powered on{deadline}"
+    if claim.phase is ClaimPhase.READY:
+        was_on = status.reason is Reason.MACHINE_ADOPTED
+        return f"{machine} was already on, and is ready" if was_on else f"{machine} became ready{after}"
+    if is_failure(claim.phase, status.reason):
+        summary = f"the claim for {machine} failed{after} with the reason {status.reason}"
+        return f"{summary}: {status.message}" if status.message else summary
+    summary = f"the claim for {machine} ended{after} because {describe_reason(status.reason)}"
+    # The message then warns that the machine may still be on. Otherwise it only repeats the reason.
+    is_unconfirmed = any(
+        entry.type == ClaimCondition.MACHINE_OBSERVED_OFF and entry.status == "Unknown" for entry in status.conditions
+    )
+    return f"{summary}. Note that {status.message}" if is_unconfirmed and status.message else summary
 
 
 WARNING_CONDITIONS: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.POWER_UNKNOWN, SlotCondition.EXHAUSTED)

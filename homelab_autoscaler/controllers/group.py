@@ -11,8 +11,9 @@ from homelab_api import names
 from homelab_api.conditions import Severity, find_condition, merge_conditions, new_condition, without_conditions
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState, Reason
+from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState
 from homelab_autoscaler.claim.sources import is_in_target
+from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
@@ -278,8 +279,7 @@ def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHea
     """
     if not slots:
         return GroupHealth.UNKNOWN
-    failed = (claim for claim in claims if claim.phase is ClaimPhase.FAILED and claim.committed)
-    if all(claim.status.reason is Reason.SUPERSEDED for claim in failed):  # A handover is no failure of the machine.
+    if not any(claim.committed and is_failure(claim.phase, claim.status.reason) for claim in claims):
         return GroupHealth.HEALTHY
     if any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine):
         return GroupHealth.DEGRADED

@@ -21,6 +21,7 @@ from homelab_autoscaler.claim.availability import (
 )
 from homelab_autoscaler.claim.ranking import slot_rank
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.demand.cluster import key_of
 from homelab_autoscaler.demand.pod_fit.rejection import Rejection, RejectionCause
 from homelab_autoscaler.demand.shutdown_wait import ENDED_BY_SHUTDOWN, ShutdownWait, find_shutdown_wait
@@ -208,7 +209,8 @@ class Candidates:
             if last.finished_at <= now < retry_at:
                 self.recheck(retry_at)
                 retry_time = format_time(retry_at.replace(microsecond=0))
-                return _unavailable(f"has just failed, and is not tried again before {retry_time}")
+                cause = "has just failed" if is_failure(last.phase, last.reason) else "has just been in use"
+                return _unavailable(f"{cause}, and is not tried again before {retry_time}")
         return None
 
 

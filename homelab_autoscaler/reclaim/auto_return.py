@@ -82,7 +82,7 @@ class ScheduleDisabler:
             patch_metadata(self._client, machine, {"annotations": annotations}, **enabled_patch([field], enabled=False))
         except NotFoundError:
             return
-        text = f"a reclaim disabled the schedule ({reason}). To enable it, run: {reenable_command(machine, field)}"
+        text = f"a reclaim disabled the schedule ({reason}). To enable it, run `{reenable_command(machine, field)}`"
         self._events.event(machine, "Warning", MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
 
     def clear_annotations(self, machine: ScheduledMachine) -> None:

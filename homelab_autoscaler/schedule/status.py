@@ -62,13 +62,13 @@ class ScheduleStatusUpdate:
     Attributes:
         phase: The new phase.
         reason: The reason for the phase change event.
-        message: A human-readable explanation of the phase.
+        event_message: The message of that event.
         status: The complete status as a merge patch.
     """
 
     phase: MachinePhase
     reason: MachineReason
-    message: str
+    event_message: str
     status: JsonObject
 
 
@@ -122,7 +122,23 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         conditions=merge_conditions(stored_conditions, conditions, snapshot.now),
         observed_generation=machine.metadata.generation,
     )
-    return ScheduleStatusUpdate(phase, reason, message, status.to_replacement_patch())
+    event_message = result.error or _event_message(phase, snapshot, machine_text) or message
+    return ScheduleStatusUpdate(phase, reason, event_message, status.to_replacement_patch())
+
+
+def _event_message(phase: MachinePhase, snapshot: ScheduleSnapshot, machine_text: str) -> str:
+    """Return the sentence that announces a phase, or "" if the status message already is one."""
+    schedule = snapshot.schedule
+    changes_at = _closes_at(schedule) if phase is MachinePhase.ACTIVE else schedule.opens_at
+    until = f" until {format_in_zone(changes_at, schedule.calendar.zone)}" if changes_at and schedule.calendar else ""
+    waiting = f", because {machine_text}" if machine_text else ""
+    return {
+        MachinePhase.PENDING: f"the schedule is waiting for the machine{waiting}",
+        MachinePhase.ACTIVE: f"the schedule is active{until}",
+        MachinePhase.SHUTTING_DOWN: "the schedule is removing the machine from the cluster",
+        MachinePhase.INACTIVE: f"the schedule does not request the machine{'' if schedule.in_window else until}",
+        MachinePhase.EMERGENCY_REMOVE: "the schedule stopped because the owner reclaimed the machine",
+    }.get(phase, "")
 
 
 def _closes_at(schedule: ScheduleState) -> datetime | None:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.conditions import find_condition, sanitize_message
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
+from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeClaim, SlotCondition
 from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import (
@@ -24,6 +24,7 @@ from homelab_autoscaler.claim.sources import (
     describe_requester,
     source_of,
 )
+from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
 from homelab_autoscaler.phase import unusable_reason
@@ -127,7 +128,7 @@ def summarize_slot(
     idle, shed = idle_report(claim, machine.group), claim is None and ShedClaim.read(slot) is not None
     has_read = machine.has_read(NodeClaim, CoreNode)
     maintenance = maintenance_report(machine.slot_snapshot(settings), settings) if has_read else None
-    shed_note = "its shed claim is created again when the pool resumes" if shed else ""
+    shed_note = "its claim is created again when the pool resumes" if shed else ""
     backoff_until = max(backoff_ends(slot, machine.at).values(), default=None)
     backoff_note = (
         f"some pods cannot wake it until {format_in_zone(backoff_until)}" if backoff_until and not claim else ""
@@ -138,7 +139,7 @@ def summarize_slot(
         group=slot.group,
         status=slot.status.display_status or "",
         phase=slot.status.phase or "",
-        power=_describe_power(machine),
+        power=_describe_power(machine, settings),
         claim=claim.name if claim else "",
         claim_deleting=claim is not None and claim.deleting,
         requester=describe_requester(claim) if claim else "",
@@ -175,14 +176,14 @@ def _maintenance_note(maintenance: MaintenanceReport | None) -> str:
     return "a maintenance wake is due" if maintenance.due else ""
 
 
-def _describe_power(machine: MachineObjects) -> str:
+def _describe_power(machine: MachineObjects, settings: Settings) -> str:
     if machine.slot.status.phase is None:
         return ""
     if not machine.has_read(CoreNode):
         return wording.KnownPower.UNKNOWN
-    # If the claims could not be read, fall back to the claim that the slot's status names.
-    unclaimed = machine.claim is None if machine.has_read(NodeClaim) else not machine.slot.status.claim
-    return wording.power_from_node(machine.node, powered_off=unclaimed and wording.last_claim_powered_off(machine.slot))
+    if machine.slot.status.claim and not machine.has_read(NodeClaim):
+        return wording.power_from_node(machine.node, powered_off=False)
+    return wording.power_from_snapshot(wording.with_reported_heartbeat(machine.slot_snapshot(settings)))
 
 
 def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:  # noqa: PLR0911 - one per status
@@ -237,9 +238,9 @@ def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:
     if closed_schedule is not None:
         return closed_schedule.explanation
     last_claim = machine.slot.status.last_claim
-    if last_claim is None or last_claim.phase is not ClaimPhase.FAILED:
+    if last_claim is None or not is_failure(last_claim.phase, last_claim.reason):
         return "not claimed"
-    return "not claimed; the last claim failed" + (f" ({last_claim.reason})" if last_claim.reason else "")
+    return f"not claimed; the last claim {describe_state(last_claim.phase, last_claim.reason)}"
 
 
 def _describe_unfinished_job(machine: MachineObjects) -> str:
@@ -275,7 +276,7 @@ def _describe_request(machine: MachineObjects) -> str:
     request = f"requested by {describe_requester(claim)}"
     if source_of(claim) is ADOPTION:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
-        request = "powered on after a power test" if is_restored else "adopted while running"
+        request = "powered on after a power test" if is_restored else "was already running"
     expires_at = claim.spec.expires_at
     return f"{request} until {format_in_zone(expires_at)}" if expires_at else request
 

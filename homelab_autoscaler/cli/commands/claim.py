@@ -23,6 +23,7 @@ from homelab_autoscaler.actions.errors import ClosedWindowError, NotClaimedError
 from homelab_autoscaler.actions.pods import find_waking_pod
 from homelab_autoscaler.actions.times import parse_future_time
 from homelab_autoscaler.claim.sources import MANUAL, awaits_power_test, source_of
+from homelab_autoscaler.claim.wording import describe_state, is_failure
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     ContextOption,
@@ -149,11 +150,13 @@ def _is_ready(cluster: Cluster, awaited: KubeObject, machine: MachineObjects) ->
         CommandError: The claim has ended.
     """
     current = next((candidate for candidate in machine.claims if candidate.uid == awaited.uid), None)
-    if current is not None and current.phase is ClaimPhase.FAILED:
+    if current is not None and is_failure(current.phase, current.status.reason):
         raise CommandError(
             f"its claim failed ({current.status.reason}): {current.status.message.rstrip('.')}. Run "
             f"`{cluster.command('explain', machine.slot.name)}` for details."
         )
+    if current is not None and current.phase is ClaimPhase.FAILED:
+        raise CommandError(f"its claim {describe_state(current.phase, current.status.reason)}")
     if current is None or not current.wants_machine:
         raise CommandError(f'its claim "{awaited.name}" was released or has expired')
     return current.phase is ClaimPhase.READY and machine.slot.status.display_status is DisplayStatus.READY

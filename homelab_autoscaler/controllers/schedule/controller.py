@@ -207,9 +207,11 @@ class ScheduledMachineReconciler:
             scheduled_machine, update.status, resource_version=scheduled_machine.metadata.resource_version
         )
         if scheduled_machine.status.phase is not update.phase:
-            message = f"{scheduled_machine.status.phase or 'new'} -> {update.phase}: {update.message}"
             self._deps.recorder.event(
-                scheduled_machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
+                scheduled_machine,
+                "Warning" if update.phase in _WARNING_PHASES else "Normal",
+                update.reason,
+                update.event_message,
             )
         reported = {entry.reason for entry in scheduled_machine.status.conditions}
         for entry in (*outcome.conditions, *snapshot.observed.conditions):

@@ -16,6 +16,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
 from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.claim.wording import is_failure
 from homelab_autoscaler.controllers.claim.active import attempt_number, ending_intent, find_failure
 from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.power_on import with_uncached_evidence
@@ -141,7 +142,8 @@ class _Prediction:
             claim = _with_status(claim, attempt=attempt_number(deps.settings, snapshot.slot, claim, snapshot.now))
             self._put(claim)
         if (failure := find_failure(deps, snapshot, claim)) is not None:
-            self._actions.append(f"fail claim {claim.name} ({failure.reason})")
+            verb = "fail" if is_failure(ClaimPhase.FAILED, failure.reason) else "end"
+            self._actions.append(f"{verb} claim {claim.name} ({failure.reason})")
             self._put(_with_status(claim, phase=ClaimPhase.FAILED, reason=failure.reason, finished_at=snapshot.now))
         elif claim.is_starting_up and (job := snapshot.unrecorded_startup_job) is not None:
             self._follow_failed_startup(claim, job)

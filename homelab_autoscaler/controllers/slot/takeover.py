@@ -67,7 +67,7 @@ def take_over(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResul
     elif is_inherited_slot(slot):
         status = {"observedGeneration": slot.metadata.generation, "conditions": None}
         deps.client.patch_status(slot, status, resource_version=slot.metadata.resource_version)
-        message = "took over the slot from homecluster-dev/homelab-autoscaler"
+        message = "the operator took over the slot from homecluster-dev/homelab-autoscaler"
         deps.recorder.event(slot, "Normal", events.TAKEN_OVER, message)
     return stop_and_requeue(deps, snapshot)
 

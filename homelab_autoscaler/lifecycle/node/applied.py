@@ -68,7 +68,8 @@ def report_applied(recorder: EventRecorder, slot: Node, before: CoreNode, after:
         }
         parts += [f"{verb} {section} {describe_keys(found, len(found))}" for verb, found in changes.items() if found]
     if parts:
-        recorder.event(slot, "Normal", events.NODE_LABELS_APPLIED, f"node {after.name}: {'; '.join(parts)}")
+        message = f"the operator {' and '.join(parts)} on node {after.name}"
+        recorder.event(slot, "Normal", events.NODE_LABELS_APPLIED, message)
 
 
 def _entries(node: CoreNode, section: _Section) -> Mapping[str, str]:

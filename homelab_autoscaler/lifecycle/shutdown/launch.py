@@ -224,7 +224,7 @@ def unsuspend_job(ctx: TransitionContext) -> None:
         rollback.discard_job(ctx, blocked)
         raise RequeueError(blocked.until or ctx.deps.after_requeue_delay(ctx.snapshot.now))
     if job.suspended:  # `job` was read before `try_unsuspend`, so the Job has only just been unsuspended.
-        message = f"started Job {job.name} to power off the machine"
+        message = f"the machine is being powered off by Job {job.name}"
         ctx.deps.recorder.event(ctx.slot, "Normal", events.SHUTDOWN_STARTED, message)
 
 

@@ -141,7 +141,7 @@ def delete_stale_node(ctx: TransitionContext) -> None:
         and is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, node)
         and _try_delete_node(deps, snapshot, node)
     ):
-        message = f"deleted node {node.name}, which was left over from an earlier boot"
+        message = f"the operator deleted node {node.name}, which was left over from an earlier boot"
         deps.recorder.event(snapshot.slot, "Normal", events.STALE_NODE_DELETED, message)
 
 

@@ -333,7 +333,7 @@ def fail_claim(ctx: TransitionContext) -> None:
     """Fail the claim. The decision table then requests a shutdown."""
     claim, message = ctx.require_claim(), ctx.end.message
     ctx.deps.claim_status.fail(claim, Reason.READINESS_GATE_TIMEOUT, message)
-    ctx.deps.recorder.event(ctx.slot, "Warning", events.READINESS_GATE_TIMEOUT, f"claim {claim.name}: {message}")
+    ctx.deps.recorder.event(ctx.slot, "Warning", events.READINESS_GATE_TIMEOUT, message)
 
 
 def _exclude_pauses(snapshot: SlotSnapshot, start: GateStart) -> GateStart:

@@ -11,6 +11,7 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
+from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guards.base import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards.table import first_blocker
@@ -38,6 +39,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
     if lock is not None:
         expires_at = lock.expires_at(snapshot.now, settings.lock_timeout, settings.lock_hold_limit)
         lock_text = f"{lock.describe()}, expires at {format_time(expires_at)}"
+    shown = wording.with_reported_heartbeat(snapshot)
     lines = [
         Line("Pool", snapshot.slot.group or "none"),
         Line("Node", snapshot.node_name),
@@ -46,7 +48,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
         Line("Reclaimed", (sanitize_message(reclaim.spec.reason) or "yes") if reclaim else ""),
         Line("Freeze", snapshot.freeze.message if snapshot.freeze else ""),
         Line("Schedule", schedule_text),
-        Line("Power", f"{wording.power_from_snapshot(snapshot)}: {wording.describe_power(snapshot)}"),
+        Line("Power", f"{wording.power_from_snapshot(shown)}: {wording.describe_power(shown)}"),
         Line("Accepts pods", "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}"),
         Line("Rule", f"{rule.name}: {rule.title}"),
         Line("Operation due", _describe_next_operation(snapshot, settings)),
@@ -94,9 +96,9 @@ def _describe_claim(snapshot: SlotSnapshot) -> str:
     if claim is None:
         return "none"
     deleting = ", released" if claim.deleting else ""
-    reason = f" ({claim.status.reason})" if claim.status.reason else ""
+    state = describe_state(claim.phase, claim.status.reason)
     attempt = f", attempt {claim.status.attempt}" if claim.status.attempt else ""
-    return f"{claim.name}: {claim.phase}{reason}{deleting}, source {claim.spec.request.call}{attempt}"
+    return f"{claim.name} {state}{deleting}, source {claim.spec.request.call}{attempt}"
 
 
 def _describe_next_operation(snapshot: SlotSnapshot, settings: Settings) -> str:

@@ -51,7 +51,7 @@ def pool_outlook(snapshot: SlotSnapshot, maintenance: MaintenanceReport | None) 
         yield sentence(idle.kept_on_by)
     if record := ShedClaim.read(snapshot.slot):
         unless = ", unless it has expired by then" if record.expires_at else ""
-        yield f"Its shed claim is created again when the pool resumes{unless}."
+        yield f"Its claim is created again when the pool resumes{unless}."
     if maintenance is not None and maintenance.due:
         waits = f", but waits because {maintenance.blocked_by}" if maintenance.blocked_by else ""
         yield sentence(f"a maintenance wake is due{waits}")

@@ -35,6 +35,7 @@ from homelab_autoscaler.claim.sources import (
     source_of,
 )
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
+from homelab_autoscaler.claim.wording import describe_state
 from homelab_autoscaler.demand.idle import is_released_when_idle, stored_need
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
@@ -73,7 +74,7 @@ if TYPE_CHECKING:
 _NO_HEARTBEAT_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.POWERING_OFF, DisplayStatus.UNKNOWN})
 _RELEASED_STATUSES: Final = frozenset({DisplayStatus.SCALING_DOWN, DisplayStatus.DRAINING, DisplayStatus.KEPT_ON})
 _CONFIG_ERRORS: Final = frozenset({SlotCondition.UNKNOWN_GROUP, SlotCondition.INVALID_SLOT})
-_RELEASE_CAUSES: Final = {Reason.IDLE: "no pod needed it", Reason.UPS_SHED: "its claim was shed in a power cut"}
+_RELEASE_CAUSES: Final = {Reason.IDLE: "no pod needed it", Reason.UPS_SHED: "its claim was released in a power cut"}
 
 
 def explain_slot(
@@ -154,7 +155,9 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
     if claim is not None and source_of(claim) is ADOPTION:
         is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         is_off = status is DisplayStatus.BOOTING or snapshot.power is PowerState.OFF
-        requested = "it has a claim" if is_off or is_restored else "it was already running when its pool adopted it"
+        requested = (
+            "it has a claim" if is_off or is_restored else "it was already running when it was added to its pool"
+        )
     elif claim is not None and awaits_power_test(claim):
         requested = f"`homelab-autoscaler power test {claim.slot_name} --yes` has not passed yet"
     unclaimed = _why_unclaimed(snapshot)
@@ -191,11 +194,11 @@ def _why_unclaimed(snapshot: SlotSnapshot) -> str:
     if snapshot.keep_off:
         return f"it is {snapshot.keep_off.describe()}"
     if claim is None:
-        return "its claim was shed in a power cut" if ShedClaim.read(snapshot.slot) else "it has no claim"
+        return "its claim was released in a power cut" if ShedClaim.read(snapshot.slot) else "it has no claim"
     if claim.wants_machine:
         return "it was released before its new claim was created"
     if claim.phase is ClaimPhase.FAILED:
-        return f"its claim failed ({claim.status.reason})"
+        return f"its claim {describe_state(claim.phase, claim.status.reason)}"
     return _RELEASE_CAUSES.get(end_reason(claim), "its claim was released")
 
 

@@ -83,6 +83,7 @@ def test_repeated_transition_writes_nothing_and_emits_no_event(cluster, claim_an
     writer.set_attempt(writer.set_attempt(claim, 2), 3)
     assert cluster.plane.server.store.revision == before + 1, "only the first attempt number is written"
     assert cluster.refetch(claim).status.attempt == 2
+    assert "This is attempt 2" in event_message(cluster, claim, "ClaimCreated")
     assert transition_events(cluster, claim) == ["ClaimBooting"]
 
 
@@ -136,16 +137,9 @@ def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(clu
     assert last.status.finished_at is not None
     assert cluster.reasons(claim.name)[0] == "ClaimCreated"
     assert transition_events(cluster, claim) == ["ClaimBooting", "ClaimReady", "ClaimCompleted"]
-    job = ready_claim.status.job_name
-    deadline = claim.spec.deadline_at.strftime("%H:%M:%S")
-    assert f"attempt 1, deadline {claim.spec.deadline_at:%Y-%m-%dT%H:%M:%S}" in event_message(
-        cluster, claim, "ClaimCreated"
-    )
-    for part in ("attempt 1", f"Job {job}", deadline):
-        assert part in event_message(cluster, claim, "ClaimBooting")
+    assert f"{claim.spec.deadline_at:%H:%M:%S}" in event_message(cluster, claim, "ClaimBooting")
     took = (ready_claim.status.ready_at - claim.spec.requested_at).total_seconds()
-    for part in ("attempt 1", f"Job {job}", f"after 1m{took - 60:g}"):
-        assert part in event_message(cluster, claim, "ClaimReady")
+    assert f"after 1m{round(took) - 60}s" in event_message(cluster, claim, "ClaimReady")
     assert "after 1h" in event_message(cluster, claim, "ClaimCompleted")
 
 

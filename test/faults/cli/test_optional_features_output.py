@@ -67,10 +67,10 @@ def test_power_cut_is_shown_from_the_battery_until_the_resume(cluster, cli):
     assert "UPS: on battery, 90% charge" in cli("status")
     assert "The pool's machines will be powered off" in cli("explain", "m")
     cluster.until("off", lambda: cluster.slot().status.display_status == "Off", step=10)
-    assert "its shed claim is created again" in cli("status")
+    assert "its claim is created again" in cli("status")
     report(cluster, UNREACHABLE)
     explanation = json.loads(cli("explain", "m", "-o", "json"))
-    assert explanation["summary"] == "m is off because its claim was shed in a power cut."
+    assert explanation["summary"] == "m is off because its claim was released in a power cut."
     commands = [action["command"].removeprefix("homelab-autoscaler ") for action in explanation["actions"]]
     assert commands == ["ups resume pool", "unclaim m"]
     assert "UPS: unreachable" in cli("status")

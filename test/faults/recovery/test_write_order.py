@@ -164,11 +164,10 @@ def test_claim_emits_one_detailed_event_per_transition(claim_lifecycle):
     ]
     created, booting, ready, completed = (event.message for event in claim_lifecycle.events)
     deadline = "2026-03-04T09:12:12Z"
-    assert f"attempt 1, deadline {deadline}" in created
-    assert "booting (StartupJobCreated), attempt 1, Job" in booting
-    assert f"-startup, deadline {deadline}" in booting
+    assert created == "machine m was claimed by a user"
+    assert booting == f"machine m is being powered on, and must be ready by {deadline}"
     assert "after 1m" in ready
-    assert "completed (NodeDeleted), attempt 1" in completed
+    assert completed.endswith("because Cluster Autoscaler no longer needed the machine")
 
 
 @pytest.mark.requirement("CLAIM-127")

@@ -898,4 +898,4 @@ def test_schedule_uses_a_claim_that_a_user_creates_at_the_same_moment(cluster):
     open_short_window(cluster)
     assert phase(cluster) == "Active"
     assert [claim.spec.request.call for claim in active_claims(cluster)] == [Call.MANUAL]
-    assert any("Pending: slot" in entry.message for entry in cluster.reported)
+    assert any("waiting for the machine, because slot" in entry.message for entry in cluster.reported)

@@ -288,7 +288,7 @@ def claim_is_superseded(cluster):
     first = start_claim(cluster)
     cluster.kill_operator()
     cluster.create_manual_claim("newer")
-    return f"fail claim {first.name} (Superseded)", lambda: cluster.reason(first) == "Superseded"
+    return f"end claim {first.name} (Superseded)", lambda: cluster.reason(first) == "Superseded"
 
 
 def slot_is_deleted(cluster):

@@ -6,20 +6,22 @@ from virtual.operator import FakeEventRecorder
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import publish_condition_warnings, publish_transition_event
+from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
 
 
 @pytest.mark.parametrize(
     ("phase", "reason", "event", "details"),
     [
-        ("booting", "StartupJobCreated", "Normal ClaimBooting", ", Job j, deadline 2026-03-04T09:38:15Z"),
-        ("ready", "MachineReady", "Normal ClaimReady", ", Job j, after 10.3s"),
-        ("failed", "MachineGone", "Warning ClaimFailed", ", after 1m30s: details"),
-        ("failed", "Superseded", "Warning ClaimSuperseded", ", after 1m30s: details"),
-        ("completed", "NodeDeleted", "Normal ClaimCompleted", ", after 1m30s: details"),
-        ("completed", "CancelledByDecreaseTargetSize", "Normal ClaimCancelled", ", after 1m30s: details"),
+        ("booting", "StartupJobCreated", "Normal ClaimBooting", "and must be ready by 2026-03-04T09:38:15Z"),
+        ("ready", "MachineReady", "Normal ClaimReady", "machine worker-01 became ready after 10s"),
+        ("failed", "MachineGone", "Warning ClaimFailed", "failed after 1m30s with the reason MachineGone: details"),
+        ("failed", "Superseded", "Warning ClaimSuperseded", "because a newer claim took over the machine"),
+        ("failed", "EmergencyReclaim", "Normal ClaimCancelled", "because the owner reclaimed the machine"),
+        ("completed", "DeletedByHand", "Normal ClaimCompleted", "after 1m30s because a user released the machine"),
+        ("completed", "CancelledByDecreaseTargetSize", "Normal ClaimCancelled", "cancelled its request"),
     ],
 )
-def test_phase_change_event_reports_reason_attempt_and_duration(make, clock, phase, reason, event, details):
+def test_phase_change_event_is_a_sentence(make, clock, phase, reason, event, details):
     status = {"booting": {"jobName": "j"}, "ready": {"jobName": "j", "readyAt": make.at(10.26)}}.get(
         phase, {"readyAt": make.at(10), "finishedAt": make.at(90), "message": "details"}
     )
@@ -28,9 +30,17 @@ def test_phase_change_event_reports_reason_attempt_and_duration(make, clock, pha
     publish_transition_event(
         FakeEventRecorder(clock, events), make.claim(phase=phase, reason=reason, attempt=2, spec=spec, **status)
     )
-    assert [(f"{found.type} {found.reason}", found.message) for found in events] == [
-        (event, f"{phase} ({reason}), attempt 2{details}")
-    ]
+    assert [(f"{found.type} {found.reason}", found.message[-len(details) :]) for found in events] == [(event, details)]
+
+
+@pytest.mark.parametrize("reason", sorted(LEGAL_TRANSITIONS["ready"]["completed"]))
+def test_completion_event_gives_its_reason_in_words_and_warns_of_an_unconfirmed_shutdown(make, clock, reason):
+    unconfirmed = new_condition("MachineObservedOff", None, "ShutdownNotConfirmed").to_json()
+    claim = make.claim(phase="completed", reason=reason, message="it may be on", conditions=[unconfirmed])
+    events = []
+    publish_transition_event(FakeEventRecorder(clock, events), claim)
+    assert reason not in events[0].message
+    assert events[0].message.endswith(". Note that it may be on")
 
 
 @pytest.mark.parametrize(

@@ -206,7 +206,7 @@ def test_status_reports_phase_conditions_and_message(state):
     reported = build_schedule_status(decide(**given), BackendResult())
     found = conditions(reported)
     assert (f"{reported.phase} {reported.reason}", found["Scheduled"], found["Ready"]) == (phase, scheduled, ready)
-    assert reported.message == message
+    assert reported.status["message"] == message
     assert found["SpecValid"] == ("False InvalidSpec" if state == "unreadable" else "True Valid")
 
 
@@ -221,7 +221,7 @@ def test_status_reports_phase_conditions_and_message(state):
 )
 def test_failed_step_is_reported_as_an_error_with_its_cause(given, reason, expected):
     reported = build_schedule_status(decide(**given), BackendResult(error="denied", reason=reason))
-    assert (reported.phase, reported.reason, reported.message) == ("Error", expected, "denied")
+    assert (reported.phase, reported.reason, reported.status["message"]) == ("Error", expected, "denied")
 
 
 @pytest.mark.parametrize(
