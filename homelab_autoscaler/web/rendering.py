@@ -17,8 +17,10 @@ from markupsafe import Markup
 
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import DisplayStatus
+from homelab_autoscaler.claim.wording import describe_reason, describe_state
 from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
 from homelab_autoscaler.views.history import DAY
+from homelab_autoscaler.views.text import sentence
 from homelab_autoscaler.web.messages import format_utc, message_html, time_element
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_OUT
 
@@ -71,6 +73,8 @@ def _environment() -> Environment:
         STATUSES=tuple(DisplayStatus),
         RECENT_PERIOD=_RECENT_PERIOD,
         TIMELINE_WIDTH=_TIMELINE_WIDTH + _CURRENT_WIDTH,
+        describe_reason=describe_reason,
+        describe_state=describe_state,
         home=DASHBOARD,
         sign_out_url=SIGN_OUT,
         machine_url=machine_url,
@@ -80,7 +84,12 @@ def _environment() -> Environment:
         describe_timeline=_describe_timeline,
     )
     environment.filters.update(
-        number=_format_number, time=_time_element, stamp=format_time, utc=format_utc, message=_message
+        number=_format_number,
+        time=_time_element,
+        stamp=format_time,
+        utc=format_utc,
+        message=_message,
+        sentence=sentence,
     )
     return environment
 

@@ -27,10 +27,11 @@ RETRY_AFTER: Final = 15
 MAX_QUEUED_EVENTS: Final = 64
 MAX_QUEUED_BYTES: Final = 1 << 20
 """A client has fallen behind when its queue reaches this size or `MAX_QUEUED_EVENTS` events."""
-_KEEPALIVE: Final = b":\n\n"
-"""An empty comment, which clients ignore."""
-_KEEPALIVE_INTERVAL: Final = 25.0
-"""Seconds. Proxies often close a connection that is idle for 30 or 60 seconds."""
+_EMPTY_COMMENT: Final = b":\n\n"
+_KEEPALIVE: Final = b"event: keepalive\ndata:\n\n"
+"""An event, because a browser does not pass comments to scripts."""
+_KEEPALIVE_INTERVAL: Final = 10.0
+"""Seconds. Keep it below half of SILENCE_MS in web-ui.js."""
 
 
 def encode_event(name: str, data: str) -> bytes:
@@ -68,7 +69,7 @@ class EventStreams(Generic[T]):
             return {topic for topic, _ in self._queues.values() if topic is not None}
 
     async def serve(
-        self, request: web.Request, topic: T | None = None, first_event: Callable[[], bytes] = lambda: _KEEPALIVE
+        self, request: web.Request, topic: T | None = None, first_event: Callable[[], bytes] = lambda: _EMPTY_COMMENT
     ) -> web.StreamResponse:
         """Send `first_event()` and then the topic's events, until the client disconnects or loses its permission."""
         username = current_user(request).name  # Not the key, which differs for each token of a user.
@@ -131,7 +132,7 @@ class EventQueue:
         self._added.set()
 
     async def get(self) -> bytes | None:
-        """Return the next events, a keepalive comment after an idle period, or None at the end of the stream."""
+        """Return the next events, a keepalive event after an idle period, or None at the end of the stream."""
         if not self._events:
             if self._has_ended:
                 return None

@@ -49,7 +49,7 @@ def slot_status(now, sessions, phase, watts):
         if end or phase != "booting":
             transitions.append((start - 0.025, "ready", "MachineReady"))
         if end:
-            transitions += [(end, "draining", "NodeDeleted"), (end - 0.05, "off", "")]
+            transitions += [(end, "draining", "Idle"), (end - 0.05, "off", "")]
     if phase == "reclaimed":
         transitions.append((6, "reclaimed", "EmergencyReclaim"))
     changes = []  # (hours ago, new display status)
@@ -136,7 +136,7 @@ class SampleHomelab:
 
     def slot(self, name, pool="rack", watts=50, sessions=(), phase="off"):
         scripts = dict.fromkeys(("startupPodSpec", "shutdownPodSpec"), {"image": "power"})  # noqa: RUF024 - never mutated
-        last = {"name": f"{name}-5d21c0e7", "uid": "gone", "phase": "completed", "call": "IncreaseSize"}
+        last = {"name": f"{name}-5d21c0e7", "uid": "gone", "phase": "completed", "call": "WakeOnDemand"}
         status = slot_status(self.now, sessions, phase, watts) | {"lastClaim": last | {"requestedAt": self.ago(13)}}
         spec = {"kubernetesNodeName": name, "watts": {"idle": watts, "max": 3 * watts}, **scripts}
         self.put("Node", name, status, labels={names.LABEL_GROUP: pool}, spec=spec)
@@ -182,21 +182,14 @@ class SampleHomelab:
 
     def _create_active_machines(self):
         for name, phase, hours, call, spec in (
-            ("rack-1-7f4b9c00", "ready", 5.5, "IncreaseSize", {}),
+            ("rack-1-7f4b9c00", "ready", 5.5, "WakeOnDemand", {"requestedBy": "pod ai/ollama-0"}),
             ("rack-2-c81e02aa", "ready", 1.5, "Manual", {"expiresAt": self.ago(-3)}),
             ("rack-3-19d6f3b4", "booting", 0.01, "IncreaseSize", {"deadlineAt": self.ago(-0.24)}),
         ):
             claim_spec = {"slotRef": {"name": name[:6]}, "request": {"call": call, "group": "rack"}}
             claim_spec |= {"requestedAt": self.ago(hours), **spec}
             self.put("NodeClaim", name, {"phase": phase, "startedAt": self.ago(hours)}, spec=claim_spec)
-            self.event(
-                name,
-                "NodeClaim",
-                name,
-                "StartupJobCreated",
-                f"Job {name[:6]}-startup is powering on the machine",
-                hours,
-            )
+            self.event(name, "NodeClaim", name, "ClaimBooting", f"machine {name[:6]} is being powered on", hours)
         pod = {"containers": [{"name": "power", "image": "power"}], "restartPolicy": "Never"}
         interim_types = ["SuccessCriteriaMet"] if self.plane.minor > 30 else []
         job_conditions = [{"type": kind, "status": "True"} for kind in (*interim_types, "Complete")]

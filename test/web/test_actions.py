@@ -76,7 +76,7 @@ def add_pod(homelab, machine):
     ("key", "labels"),
     [
         (
-            "machine/homelab/rack-1",
+            "machine/homelab/rack-3",
             ["Power off (release)…", "Keep off…", "Reclaim…"],
         ),  # Cluster Autoscaler has claimed it.
         (
@@ -416,7 +416,7 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
         ("machines/homelab/rack-4/reclaim", '{"reason": "\\ud800"}', 422, "reason: "),
         ("machines/homelab/rack-4/release", "{}", 409, "has no claim"),
         ("machines/homelab/rack-4/return", "{}", 409, "is not reclaimed"),
-        ("machines/homelab/rack-1/claim", "{}", 409, "already requested by Cluster Autoscaler"),
+        ("machines/homelab/rack-3/claim", "{}", 409, "already requested by Cluster Autoscaler"),
         ("machines/homelab/rack-9/claim", "{}", 404, 'no machine "rack-9"'),
         ("machines/homelab/rack-4/explode", "{}", 404, "Unknown path"),
         ("pools/homelab/rack/freeze", "{}", 422, "until: a freeze needs an end"),
@@ -478,7 +478,7 @@ def test_policy_denial_is_shown_logged_and_recorded_like_a_success(homelab, alic
 
     events = homelab.plane.eventually(recorded, "both events")
     assert events["ActionRejected"].endswith("not during the backup")
-    assert events["ActionPerformed"].startswith(f'Action "claim" by {ALICE}')
+    assert events["ActionPerformed"].startswith(f'User {ALICE} requested the action "claim"')
 
 
 def test_responses_match_the_served_openapi_description(homelab, alice, machine):

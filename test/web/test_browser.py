@@ -2,11 +2,13 @@
 
 import contextlib
 import re
+import threading
 
 import pytest
-from browser_helpers import assert_usable, expect, open_tab, open_window, row
+from browser_helpers import DESKTOP, PHONE, assert_usable, expect, open_tab, open_window, row
 from sample_homelab import INJECTION_PAYLOAD, MACHINES, open_url, serve_web_ui
 
+from homelab_autoscaler.web.streams import EventQueue
 from kube_sandbox.testing.sync import eventually
 
 pytestmark = [pytest.mark.browser, pytest.mark.timeout(300)]
@@ -16,6 +18,9 @@ MACHINE = "/dashboard/machines/homelab"
 HIDE = """hidden => {
   Object.defineProperty(document, "hidden", { value: hidden, configurable: true });
   document.dispatchEvent(new Event("visibilitychange"));
+}"""
+RECORD_FIRST_STREAM = """window.EventSource = class extends EventSource {
+  constructor(url) { super(url); window.firstStream ??= this; }
 }"""
 
 
@@ -49,13 +54,13 @@ def test_pages_are_complete_without_javascript(chromium, origin):
         expect(page.locator(".machines tbody a")).to_have_text(list(MACHINES))
         expect(page.locator("#totals b")).to_contain_text(["3", "3", "1", "1", "330 W", "kWh", "kWh"])
         expect(row(page, "rack-1").locator("td")).to_contain_text(
-            ["Ready", "Cluster Autoscaler, 4 pods", "95 W estimated"]
+            ["Ready", "pod ai/ollama-0, 4 pods", "95 W estimated"]
         )
         expect(row(page, "rack-1").locator("path")).to_have_class(
             ["Off", "Ready", "ScalingDown", "PoweringOff", "Booting", "Ready"]
         )
         expect(row(page, "rack-3")).to_contain_text(re.compile(r"rack-3-19d6f3b4\s+must boot by [\d :-]+ UTC"))
-        expect(row(page, "rack-3")).to_contain_text("power: starting")
+        expect(row(page, "rack-4")).to_contain_text("power: off")
         expect(row(page, "desk-1")).to_contain_text("schedule opens")
         expected = {
             "problems": "3 boots in a row",
@@ -72,7 +77,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
             "jobs": "the BMC reports power on",
             "claims": "rack-1-5d21c0e7",
         }
-        for part, text in (expected | {"energy": "EUR", "events": "rack-1-startup"}).items():
+        for part, text in (expected | {"energy": "EUR", "events": "Machine rack-1 is being powered on."}).items():
             expect(page.locator(f"#{part}:visible")).to_contain_text(text)
         assert page.locator(".timeline title").count() >= page.locator("#transitions li").count() - 1 == 12
         assert page.locator("[style], button:visible").count() == 0
@@ -161,3 +166,77 @@ def test_page_polls_when_streams_are_full_and_warns_when_the_server_is_down(wind
             homelab.plane.eventually(lambda: window.clock.run_for(3000) or row(page, slot).count(), "a reload")
     badge = page.locator("#live")
     homelab.plane.eventually(lambda: window.clock.run_for(3000) or "Disconnected" in badge.inner_text(), "a warning")
+
+
+def test_badge_warns_within_30_seconds_when_the_server_hangs_and_then_recovers(window, origin, monkeypatch):
+    responding, hanging, get = threading.Event(), threading.Event(), EventQueue.get
+
+    async def get_or_hang(queue):
+        if not responding.is_set():
+            hanging.set()
+            responding.wait()  # Blocks the server's event loop, and leaves its connections open.
+        return await get(queue)
+
+    monkeypatch.setattr(EventQueue, "get", get_or_hang)
+    monkeypatch.setattr("homelab_autoscaler.web.streams._KEEPALIVE_INTERVAL", 0.2)
+    responding.set()
+    window.clock.install()
+    badges = [open_tab(window, origin + path).locator("#live") for path in ("/", f"{MACHINE}/rack-1")]
+    window.clock.pause_at(badges[0].evaluate("Date.now()") / 1000 + 10)
+    responding.clear()
+    try:
+        assert hanging.wait(60)
+        for _ in range(29):
+            window.clock.run_for(1000)
+        assert [badge.get_attribute("class") for badge in badges] == ["lost", "lost"]
+    finally:
+        responding.set()
+    window.clock.resume()
+    for badge in badges:
+        expect(badge).to_have_text("Live")
+
+
+def test_keepalive_events_keep_a_quiet_stream_open(window, origin, monkeypatch):
+    monkeypatch.setattr("homelab_autoscaler.web.streams._KEEPALIVE_INTERVAL", 0.2)
+    window.clock.install()
+    window.add_init_script(RECORD_FIRST_STREAM)
+    page = open_tab(window, origin)
+    for _ in range(4):
+        page.evaluate("new Promise((resolve) => firstStream.addEventListener('keepalive', resolve))")
+        window.clock.run_for(10_000)
+        assert page.evaluate("firstStream.readyState === EventSource.OPEN")
+
+
+def test_phone_shows_machines_before_totals_and_keeps_the_badge_in_view(chromium, origin):
+    with open_window(chromium, **PHONE) as window:
+        page = open_tab(window, origin)
+        assert page.locator("#totals").bounding_box()["y"] > row(page, "desk-2").bounding_box()["y"]
+        expect(row(page, "rack-2")).to_be_in_viewport(ratio=1)
+        expect(page.get_by_role("searchbox")).to_have_count(0)
+        page.locator("#events").scroll_into_view_if_needed()
+        expect(page.locator("#live")).to_be_in_viewport(ratio=1)
+
+
+def test_fifty_machines_are_sorted_and_their_filter_survives_live_updates(chromium, origin, homelab):
+    with open_window(chromium, **PHONE) as window, contextlib.ExitStack() as extra:
+        for number in range(6, 49):
+            homelab.slot(f"rack-{number}")
+            extra.callback(homelab.remove, "Node", f"rack-{number}")
+        page = open_tab(window, origin)
+        shown, search = page.locator(".machines tbody a:visible"), page.get_by_role("searchbox")
+        expect(shown).to_have_text([*(f"rack-{number}" for number in range(1, 49)), "desk-1", "desk-2"])
+        search.fill("Workstations off")
+        expect(shown).to_have_text(["desk-1"])
+        expect(page.locator(".pool:visible")).to_have_count(1)
+        assert_usable(page)
+        page.set_viewport_size(DESKTOP["viewport"])
+        search.fill("draining")
+        expect(page.get_by_text("No machine matches")).to_be_visible()
+        homelab.report("Node", "rack-7", {"displayStatus": "Draining"})
+        expect(shown).to_have_text(["rack-7"])
+        with homelab.temporary_slot() as slot:  # A new row makes the page load all rows again.
+            expect(row(page, slot)).to_be_attached()
+            expect(shown).to_have_text(["rack-7"])
+            expect(search).to_be_focused()
+        extra.close()
+        expect(shown).to_have_text(list(MACHINES))

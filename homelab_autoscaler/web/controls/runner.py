@@ -184,7 +184,7 @@ class ActionRunner:
         )
         if recorder is None or target is None or not user:
             return
-        message = f'Action "{action}" by {sanitize_message(user)} in the web UI: {result}'
+        message = f'User {sanitize_message(user)} requested the action "{action}" in the web UI: {result}'
         if is_rejected:
             recorder.event(
                 target.obj, "Warning", "ActionRejected", message, dedupe=(user,), dedupe_window=_REJECTION_SECONDS

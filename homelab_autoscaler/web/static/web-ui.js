@@ -1,6 +1,7 @@
-// Adds local times, copy buttons, live updates and actions without a page load. The page also works without it.
+// Adds local times, copy buttons, the filter, live updates and actions without a page load. The page also works without it.
 
 const RETRY_MS = 15_000;
+const SILENCE_MS = 25_000; // The server sends an event at least every 10 seconds.
 const main = document.querySelector("main");
 const badge = document.getElementById("live");
 const notice = document.getElementById("notice");
@@ -86,6 +87,19 @@ function patchChildren(parent, freshChildren) {
   }
 }
 
+// Each word must be part of the name of the machine or its pool, or the start of its status. `patch` undoes this.
+function filterMachines() {
+  const words = main.querySelector("#filter input")?.value.toLowerCase().match(/\S+/g) ?? [];
+  for (const pool of main.querySelectorAll(".pool")) {
+    const rows = [...pool.querySelectorAll("tbody tr")];
+    for (const row of rows) {
+      const status = row.querySelector(".status").textContent.toLowerCase();
+      row.hidden = !words.every((word) => row.dataset.names.includes(word) || status.startsWith(word));
+    }
+    pool.hidden = words.length > 0 && rows.every((row) => row.hidden);
+  }
+}
+
 let loadCount = 0;
 
 async function load() {
@@ -119,6 +133,11 @@ function setBadge(text, className) {
   badge.className = className;
 }
 
+// Does not wait for the next request, which may take until its timeout to fail.
+function leaveLive(className) {
+  if (badge.className === "connected") setBadge("Reconnecting…", className);
+}
+
 let updateQueue = Promise.resolve();
 let failed = false;
 let retryTimer;
@@ -126,18 +145,20 @@ let retryTimer;
 // Takes a change, or null if there is no stream.
 function enqueueUpdate(change) {
   if (document.hidden) return;
+  if (!change) leaveLive("lost");
   const before = loadCount;
   updateQueue = updateQueue.then(async () => {
     clearTimeout(retryTimer);
     try {
       if (change && !failed) await apply(change, loadCount > before);
       else await load();
+      filterMachines();
       failed = false;
       if (change) setBadge("Live", "connected");
       else setBadge("Reloading every 15 s", "");
     } catch {
       failed = true;
-      setBadge("Disconnected. The data may be out of date.", "lost");
+      setBadge("Disconnected. Data may be old.", "lost");
       if (change) retryTimer = setTimeout(enqueueUpdate, RETRY_MS, change);
     }
   });
@@ -166,6 +187,7 @@ function listen(signal, release) {
   let timer;
   const reopen = (after) => {
     stream.close();
+    clearTimeout(timer);
     timer = setTimeout(listen, after, signal, release);
   };
   stream.addEventListener("change", ({ data }) => broadcast(JSON.parse(data)));
@@ -174,6 +196,13 @@ function listen(signal, release) {
     reopen(latest ? 2000 : RETRY_MS);
     broadcast(null);
   };
+  // A server that hangs, or a network that drops packets, causes no error.
+  const expectEvent = (within) => {
+    clearTimeout(timer);
+    timer = setTimeout(stream.onerror, within);
+  };
+  expectEvent(RETRY_MS);
+  for (const name of ["change", "keepalive"]) stream.addEventListener(name, () => expectEvent(SILENCE_MS));
   signal.onabort = () => {
     stream.close();
     clearTimeout(timer);
@@ -185,6 +214,7 @@ function listen(signal, release) {
 function onVisibilityChange() {
   streamAbort?.abort();
   if (document.hidden) return;
+  leaveLive("");
   streamAbort = new AbortController();
   const { signal } = streamAbort;
   const hold = () => new Promise((release) => listen(signal, release));
@@ -256,6 +286,7 @@ function useLocalTimeZone() {
   }
 }
 
+main.addEventListener("input", filterMachines);
 main.addEventListener("toggle", onMenuToggle, true);
 document.getElementById("act")?.addEventListener("submit", submitInPlace);
 document.addEventListener("keydown", ({ key }) => key === "Escape" && closeMenu());

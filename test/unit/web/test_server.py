@@ -40,7 +40,7 @@ def site():
 
 
 def next_event(response):
-    while (text := b"".join(iter(response.readline, b"\n"))) == b":\n":
+    while (text := b"".join(iter(response.readline, b"\n"))).startswith((b":", b"event: keepalive")):
         pass
     return text
 
