@@ -24,7 +24,7 @@ CLAIM_WAIT: Final = timedelta(minutes=1)
 """How long a running machine waits for a claim after its pool has resumed."""
 _MESSAGES: Final = {
     UpsState.ON_BATTERY: "the UPS of pool {pool} is on battery, so no machine is powered on",
-    UpsState.SHEDDING: "pool {pool} is shed because of its UPS, so its machines stay off until mains power is back",
+    UpsState.SHEDDING: "pool {pool} is in a power cut, so its machines stay off until mains power is back",
     UpsState.RECOVERING: "pool {pool} is recovering from a power cut, so no machine is powered on yet",
 }
 

@@ -51,7 +51,7 @@ def ups_conditions(group: Group, result: Reading | ReadFailure, freeze: ActiveFr
     else:
         conditions.append(new_condition(GroupCondition.UPS_UNREACHABLE, False, "Reachable"))
     if freeze is not None and status.state in {UpsState.ON_BATTERY, UpsState.SHEDDING}:
-        message = freeze.describe("Its machines are not shed, and will lose power when the battery is empty")
+        message = freeze.describe("Its machines are not shut down, and will lose power when the battery is empty")
         conditions.append(new_condition(GroupCondition.UPS_BLOCKED, True, freeze.cause, message))
     else:
         conditions.append(new_condition(GroupCondition.UPS_BLOCKED, False, "NotBlocked"))
@@ -61,7 +61,7 @@ def ups_conditions(group: Group, result: Reading | ReadFailure, freeze: ActiveFr
 def _outlook(spec: Ups, status: UpsStatus, result: Reading | ReadFailure) -> str:
     if (at := sheds_at(spec, status)) is not None:
         charge = f", or when the charge is below {spec.shed_below_charge}%" if spec.shed_below_charge else ""
-        return f"Shedding begins at {format_time(at)}{charge}"
+        return f"The shutdown begins at {format_time(at)}{charge}"
     if isinstance(result, ReadFailure):
         return "The pool does not resume while the UPS cannot be read"
     if (at := resumes_at(spec, status)) is None:

@@ -123,7 +123,7 @@ def ending_intent(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings, 
         return Intent(release=release, recheck_at=freeze.until if freeze else None)
     expiry = expiry_intent(snapshot, claim)
     if expiry.due_release is None and claim_to_shed(snapshot, settings, operator) is not None:
-        return Intent(release=Release(Reason.UPS_SHED, "the pool is shed because of a power cut"))
+        return Intent(release=Release(Reason.UPS_SHED, "the pool is being powered off in a power cut"))
     return expiry
 
 

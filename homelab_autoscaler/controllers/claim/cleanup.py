@@ -111,7 +111,7 @@ def complete_kept_off(deps: ControllerDependencies, claim: NodeClaim) -> None:
 
 def complete_shed(deps: ControllerDependencies, claim: NodeClaim) -> None:
     """Complete a claim that is shed before its startup began."""
-    message = "the pool was shed because of a power cut, before the boot started"
+    message = "there was a power cut before the boot started"
     deps.claim_status.transition(claim, ClaimPhase.COMPLETED, Reason.UPS_SHED, message)
 
 

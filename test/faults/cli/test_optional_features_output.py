@@ -98,7 +98,7 @@ def test_freeze_that_blocks_shedding_is_a_warning(cluster, cli):
     cluster.annotate(cluster.get(Group, "pool"), {Freeze.annotation: "2026-03-04T12:00:00Z"})
     report(cluster, BATTERY)
     for output in (cli("status"), cli("explain", "m")):
-        assert "Its machines are not shed" in output
+        assert "Its machines are not shut down" in output
         assert "The pool's machines will be powered off" not in output
 
 
