@@ -9,8 +9,8 @@ keywords:
 - cluster-autoscaler
 - bare-metal
 - homelab
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: '>=1.30.0-0'
 annotations:
   homelab-autoscaler.dev/schema: '11'

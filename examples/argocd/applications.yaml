@@ -9,7 +9,7 @@ spec:
   source:
     repoURL: registry.example/me/charts  # your registry, without oci://
     chart: homelab-autoscaler
-    targetRevision: 0.2.0
+    targetRevision: 0.3.0
     helm:
       valuesObject:
         wakeOnLan:
