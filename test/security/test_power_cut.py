@@ -83,7 +83,7 @@ def test_power_cut_restores_a_claim_unless_a_claim_writer_discards_it(cluster, p
         step(upsd.stop_server, "Shedding", reachable=False)
         pool.until("the machines are off", lambda: not active_claims(pool, *slots))
 
-        assert "is shed" in cluster.command(user, "claim", kept)
+        assert "is in a power cut" in cluster.command(user, "claim", kept)
         assert_cannot_be_forged(pool, kept, ShedClaim.annotation)
         assert "will not be restored" in cluster.command(user, "unclaim", discarded)
         pool.until("the record is removed", lambda: ShedClaim.read(pool.slot(discarded)) is None)

@@ -126,7 +126,7 @@ def test_shed_pool_accepts_no_claims_and_offers_autoscaler_nothing(cluster):
     shed(cluster)
     view = cluster.provider()[0].view("pool")
     assert (view.min_size, view.max_size, view.instances) == (0, 0, [])
-    with pytest.raises(SlotUnavailableError, match="pool pool is shed"):
+    with pytest.raises(SlotUnavailableError, match="pool pool is in a power cut"):
         cluster.create_claim(call=Call.MANUAL)
     report(cluster, MAINS, 100)
     assert not cluster.increase_size()

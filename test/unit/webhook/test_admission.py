@@ -84,7 +84,7 @@ def test_shed_pool_accepts_only_the_expired_successor_of_a_shed_claim(make, pred
     admission = ClaimValidator(lambda *_: slot, lambda *_: [], lambda *_: None, lambda: make.at(0), lambda *_: pool)
     decision = admission(review(claim))
     assert decision.allowed is allowed
-    assert allowed or "is shed" in causes(decision)["spec.slotRef"]
+    assert allowed or "is in a power cut" in causes(decision)["spec.slotRef"]
 
 
 def test_claim_for_missing_slot_is_denied(make):
