@@ -8,7 +8,9 @@ slot's `timeoutSeconds` or a Group's `maxNodeProvisionTime`.
 
 from __future__ import annotations
 
+import math
 import os
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, Final, Self
@@ -36,16 +38,19 @@ class DurationMarker:
     """Marks a field as a duration, so that `Settings.scaled` divides it."""
 
 
+def to_seconds(text: str) -> float:
+    """Parse a duration, or a number of seconds that is not negative. Raises ValueError for any other text."""
+    with suppress(ValueError):
+        if 0 <= float(text) < math.inf:
+            return float(text)
+    return parse_duration(text).total_seconds()
+
+
 def _parse_seconds(value: object) -> object:
     """Accept a timedelta, a number of seconds, or a string with a number or a duration."""
     if isinstance(value, timedelta):
         return value.total_seconds()
-    if isinstance(value, str):
-        try:
-            return float(value)
-        except ValueError:
-            return parse_duration(value).total_seconds()
-    return value
+    return to_seconds(value) if isinstance(value, str) else value
 
 
 Seconds = Annotated[float, BeforeValidator(_parse_seconds), Field(gt=0, allow_inf_nan=False), DurationMarker()]

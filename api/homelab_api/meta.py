@@ -22,7 +22,16 @@ from pydantic import (
 )
 from pydantic.alias_generators import to_camel
 
-from homelab_api.schema import Bounds, CelRule, ListType, OneOf
+from homelab_api.schema import (
+    DURATION_FIX,
+    DURATION_PART,
+    DURATION_PATTERN,
+    SECONDS_PER_UNIT,
+    Bounds,
+    CelRule,
+    ListType,
+    OneOf,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -32,10 +41,6 @@ JsonObject: TypeAlias = dict[str, Any]
 UnreadableField: TypeAlias = tuple[str, str | None]
 """The path and value of a field that cannot be parsed. The value is None if a required field is missing."""
 
-_SECONDS_PER_UNIT = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
-_DURATION_PART = re.compile(r"([0-9]++(?:\.[0-9]++)?|\.[0-9]++)(ns|us|µs|ms|h|m|s)")
-"""One number and its unit, such as `12m` or `1.5s`."""
-_DURATION = re.compile(f"(?:{_DURATION_PART.pattern})++")
 _MAX_DURATION_SECONDS = 2**63 // 10**9
 """About 292 years, the longest duration in Go and therefore in Kubernetes and Cluster Autoscaler."""
 _MIN_TIME = datetime(1000, 1, 1, tzinfo=UTC)
@@ -60,23 +65,24 @@ def join_first(entries: Sequence[str], limit: int, separator: str = ", ") -> str
 
 
 def parse_duration(text: str) -> timedelta:
-    """Parse a Go duration string such as `12m10s`.
+    """Parse a duration such as `90s`, `1h30m` or `14d`. A day is always 24 hours.
 
     Raises:
         ValueError: The text is not a duration. A number without a unit is also rejected.
     """
     if len(text) > MAX_SCALAR_LENGTH:
         raise ValueError(f'duration "{abbreviate(text)}" is too long: use a value such as "90s" or "12m10s"')
-    if not _DURATION.fullmatch(text):
-        raise ValueError(f'duration "{text}" is invalid: use the units s, m and h, such as "90s", "12m10s" or "48h"')
-    seconds = sum(float(number) * _SECONDS_PER_UNIT[unit] for number, unit in _DURATION_PART.findall(text))
+    if not re.fullmatch(DURATION_PATTERN, text):
+        raise ValueError(f'duration "{text}" is invalid: {DURATION_FIX}')
+    parts = (match.group(0, 2) for match in re.finditer(DURATION_PART, text))
+    seconds = sum(float(part.removesuffix(unit)) * SECONDS_PER_UNIT[unit] for part, unit in parts)
     if seconds > _MAX_DURATION_SECONDS:
         raise ValueError(f'duration "{text}" is too large: use less than 292 years')
     return timedelta(seconds=seconds)
 
 
 def format_duration(value: timedelta) -> str:
-    """Format a duration as Go does, for example `12m10s`, `1h0m0s`, `0s` or `1.5s`."""
+    """Format a duration as Go does, for example `12m10s`, `1h0m0s`, `0s` or `1.5s`. Cluster API cannot read days."""
     seconds = value.total_seconds()
     if seconds < 0:
         return "-" + format_duration(-value)

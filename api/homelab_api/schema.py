@@ -297,13 +297,25 @@ ZoneName: TypeAlias = Annotated[
     pattern_rule("^[A-Z][-+A-Za-z0-9_/]*$", "a time zone", "use an IANA name such as Europe/Berlin, or UTC"),
 ]
 
-_IS_DURATION: Final = "self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')"
+SECONDS_PER_UNIT: Final = {"d": 86400, "h": 3600, "m": 60, "s": 1, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
+DURATION_PART: Final = "([0-9]*[.])?[0-9]+([nuµm]?s|[mhd])"
+"""One number and its unit, such as `12m` or `1.5s`."""
+DURATION_PATTERN: Final = f"^({DURATION_PART})+$"
+"""The syntax of every duration: that of Go, with `d` for 24 hours. The parser, the CRDs and the chart share it."""
+DURATION_FIX: Final = "use the units s, m, h and d, such as 90s, 1h30m or 14d"
+_IS_DURATION: Final = f"self.matches('{DURATION_PATTERN}')"
+# The whole seconds of `self`. CEL has no unit for days, so the first term reads them as hours and the second as almost
+# nothing: 24 * (days + rest) - 23 * rest.
+_SECONDS: Final = (
+    "24 * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds()"
+    " - 23 * duration(self.replace('µ', 'u').replace('d', 'ns')).getSeconds()"
+)
 # Durations are int-or-string in the CRD, so that a number without a unit gets this message. The other duration rules
 # accept values that are not strings and leave the error to this rule.
 DURATION_RULE: Final = CelRule(
     f"type(self) == string && {_IS_DURATION}",
-    "not a duration: use a number with a unit, such as 90s or 12m10s",
-    "'\"' + string(self) + '\" is not a duration: use a number with a unit, such as 90s or 12m10s'",
+    f"not a duration: {DURATION_FIX}",
+    f"'\"' + string(self) + '\" is not a duration: {DURATION_FIX}'",
 )
 POSITIVE_DURATION: Final = CelRule(
     "type(self) != string || self.matches('[1-9]')",  # Any digit other than 0 makes the duration positive.
@@ -312,24 +324,28 @@ POSITIVE_DURATION: Final = CelRule(
 )
 
 
+def _seconds(limit: str) -> int:
+    return int(limit[:-1]) * int(SECONDS_PER_UNIT[limit[-1]])
+
+
 def min_duration(limit: str) -> CelRule:
     """Return a rule that requires a duration of at least `limit`, for example `1s`."""
     return CelRule(
-        f"type(self) != string || !{_IS_DURATION} || duration(self.replace('µ', 'u')) >= duration('{limit}')",
+        f"type(self) != string || !{_IS_DURATION} || {_SECONDS} >= {_seconds(limit)}",
         f"too short: use at least {limit}",
         f"'\"' + string(self) + '\" is too short: use at least {limit}'",
     )
 
 
-def max_duration(limit: str = "87600h") -> CelRule:
+def max_duration(limit: str = "3650d") -> CelRule:
     """Return a rule that limits a duration to at most `limit`, for example `24h`. The default is ten years.
 
     The rule replaces `DURATION_RULE`. Kubernetes 1.30 ignores `maxLength` when it estimates the cost of matching an
     int-or-string value, and two matches for each duration would exceed the budget of the Group CRD.
     """
-    text = f"not a duration of at most {limit}: use a number with a unit, such as 90s or 12m10s"
+    text = f"not a duration of at most {limit}: {DURATION_FIX}"
     return CelRule(
-        f"{DURATION_RULE.rule} && duration(self.replace('µ', 'u')) <= duration('{limit}')",
+        f"{DURATION_RULE.rule} && {_SECONDS} <= {_seconds(limit)}",
         text,
         f"'\"' + string(self) + '\" is {text}'",
     )

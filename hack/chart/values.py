@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from homelab_api.schema import DURATION_PATTERN
 from homelab_api.v2alpha1 import GroupSpec
 from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_api.v2alpha1.ups import NUT_ADDRESS_PATTERN
@@ -237,8 +238,8 @@ VALUES = (
     ChartValue(
         "homeAssistant.freezeDuration",
         "4h",
-        "How long that switch freezes a pool. At most `168h`.",
-        {"pattern": "^([0-9]+(s|m|h))+$"},
+        "How long that switch freezes a pool. At most `7d`.",
+        {"pattern": DURATION_PATTERN},
     ),
     ChartValue(
         "homeAssistant.clusterName",
@@ -305,7 +306,8 @@ VALUES = (
     ChartValue(
         "serviceMonitor.additionalLabels", {}, "Labels that your Prometheus uses to select ServiceMonitors.", _LABELS
     ),
-    ChartValue("serviceMonitor.interval", "", "Scrape interval.", {"pattern": "^([0-9]+(ms|s|m|h))+$"}),
+    # Prometheus reads this value, and accepts no fractions.
+    ChartValue("serviceMonitor.interval", "", "Scrape interval.", {"pattern": "^([0-9]+(ms|s|m|h|d))+$"}),
     ChartValue(
         "prometheusRule.enabled", False, "Create a PrometheusRule with alerts. Requires the Prometheus Operator."
     ),

@@ -62,8 +62,8 @@ This page lists every field of the custom resources. You can also use `kubectl e
 `kubectl explain slots.spec.power`.
 
 A slot must be in the same namespace as its Group, claims, reclaim and schedule. The operator writes every `status`.
-Durations need a unit (`90s`, `12m10s`). Write quantities and decimal numbers as strings (`"32Gi"`, `"0.5"`). Timestamps
-use RFC 3339.
+Durations need a unit (`90s`, `1h30m`, `14d`). Write quantities and decimal numbers as strings (`"32Gi"`, `"0.5"`).
+Timestamps use RFC 3339.
 
 {{kinds}}
 ## Shared types

@@ -33,8 +33,8 @@ def parse_future_time(
     if parsed is None:
         raise InvalidInputError(
             field,
-            f'"{text}" is not a valid time. Use a time of day (18:00), a duration with the unit s, m or h '
-            '(90m), or a timestamp ("2026-03-04T18:00:00+01:00").',
+            f'"{text}" is not a valid time. Use a time of day (18:00), a duration '
+            '(90m, 2d), or a timestamp ("2026-03-04T18:00:00+01:00").',
         )
     parsed = parsed.replace(microsecond=0)
     if parsed <= now:

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 from pydantic import ValidationError
 
-from homelab_api.meta import format_duration, parse_duration
+from homelab_api.meta import format_duration
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.help import ADVANCED_HEADING
-from homelab_autoscaler.settings import ENV_PREFIX, Settings, is_common, is_duration
+from homelab_autoscaler.settings import ENV_PREFIX, Settings, is_common, is_duration, to_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -99,8 +99,7 @@ def parse_seconds(flag: str, text: str) -> float:
     Raises:
         UsageError: The value is malformed.
     """
-    is_plain_number = text.replace(".", "", 1).isdigit()
     try:
-        return float(text) if is_plain_number else parse_duration(text).total_seconds()
+        return to_seconds(text)
     except ValueError as error:
         raise UsageError(f"{flag}: {error}") from error

@@ -65,8 +65,8 @@ def script_notes(pod: JsonObject) -> Iterator[str]:
         )
     if pod.get("timeoutSeconds") is None:
         sleep_seconds = _total_sleep_seconds(script)
-        sleep_note = f", but sleeps for at least {sleep_seconds} s" if sleep_seconds >= _DEFAULT_TIMEOUT_SECONDS else ""
-        yield (f"the script times out after {_DEFAULT_TIMEOUT_SECONDS} s{sleep_note}. Set timeoutSeconds to allow more")
+        sleep_note = f", but sleeps for at least {sleep_seconds}s" if sleep_seconds >= _DEFAULT_TIMEOUT_SECONDS else ""
+        yield (f"the script times out after {_DEFAULT_TIMEOUT_SECONDS}s{sleep_note}. Set timeoutSeconds to allow more")
     match = _USES_API_SERVER.search(script)
     if match and not pod.get("serviceAccount"):
         yield (

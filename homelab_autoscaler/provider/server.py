@@ -160,7 +160,7 @@ class ProviderServer:
             if stop.is_set():
                 return
             raise ProviderError(
-                f"the provider's caches did not sync within {_CACHE_SYNC_TIMEOUT:.0f} s. Check the log for failed "
+                f"the provider's caches did not sync within {_CACHE_SYNC_TIMEOUT:.0f}s. Check the log for failed "
                 "list or watch requests"
             )
         self._load_initial_certificates()

@@ -17,7 +17,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OVERRIDE
-from homelab_api.meta import format_time
+from homelab_api.meta import format_time, parse_duration
 from homelab_autoscaler.schedule.validation import (
     Blocks,
     FieldError,
@@ -63,11 +63,9 @@ _EVERY_DAY: Final = frozenset(range(len(DAYS)))
 MAX_DURATION: Final = timedelta(hours=24)
 """Maximum value of `gracefulShutdownTimeout` and `nodeDrainTimeout`."""
 
-# An hour such as `9`, and a duration such as `90s`. Any number of leading zeros is allowed. They are left out of the
+# An hour such as `9`. Any number of leading zeros is allowed. They are left out of the
 # captured number, because int() rejects strings with thousands of digits.
 _HOUR: Final = re.compile(r"[+]?0*([0-9]{1,2})")
-_DURATION: Final = re.compile(r"[+]?0*([0-9]{1,5})([smh])")
-_UNITS: Final = {"s": timedelta(seconds=1), "m": timedelta(minutes=1), "h": timedelta(hours=1)}
 _TIME_OF_DAY: Final = re.compile(r"([01]?[0-9]|2[0-3]):([0-5][0-9])")  # 00:00 to 23:59
 _DATE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _YEARLY_DATE: Final = re.compile(r"[0-9]{2}-[0-9]{2}")
@@ -107,7 +105,7 @@ def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError
         ("spec.nodeDrainTimeout", spec.node_drain_timeout),
     ):
         if _parse_duration(text) is None:
-            fix = "use a number with one unit (s, m or h) up to 24h, such as 90s or 5m. Until then, 5m is used"
+            fix = "use at most 24h, such as 90s or 1h30m. Until then, 5m is used"
             errors.append(FieldError(field, text, fix, Blocks.NOTHING, "is not a duration"))
     return errors + validate_machine_fields(spec, name)
 
@@ -138,7 +136,7 @@ def parse_schedule(schedule: Windows) -> Calendar:
 
 
 def duration_or_default(text: str, default: timedelta) -> timedelta:
-    """Parse a 5-spot duration such as `90s` or `5m`. Return `default` if it is invalid."""
+    """Parse a duration of at most `MAX_DURATION`. Return `default` if it is invalid."""
     parsed = _parse_duration(text)
     return default if parsed is None else parsed
 
@@ -176,10 +174,11 @@ def _parse_override_value(text: str) -> ScheduleOverride | None:
 
 
 def _parse_duration(text: str) -> timedelta | None:
-    match = _DURATION.fullmatch(text.strip())
-    if match is None:
+    try:
+        # 5-spot also accepts spaces, a plus sign and any number of leading zeros.
+        value = parse_duration(re.sub(r"^[+]?0*(?=[0-9])", "", text.strip()))
+    except ValueError:
         return None
-    value = int(match[1]) * _UNITS[match[2]]
     return value if value <= MAX_DURATION else None
 
 

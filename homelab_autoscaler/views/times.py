@@ -34,27 +34,27 @@ def format_local_time(timestamp: datetime, zone: ZoneInfo, now: datetime | None)
 
 
 def format_time_span(span: timedelta) -> str:
-    """Format a duration with at most two units, like `2 h 10 min`, `3 d 4 h` or `less than a minute`."""
+    """Format a duration with at most two units, like `2h10m`, `3d4h` or `less than a minute`."""
     minutes = (span + timedelta(seconds=30)) // timedelta(minutes=1)  # Rounded to the nearest minute.
     if minutes < 1:
         return "less than a minute"
     hours, minutes = divmod(minutes, 60)
     days, hours = divmod(hours, 24)
-    parts = [(days, "d"), (hours, "h")] if days else [(hours, "h"), (minutes, "min")]
-    return " ".join(f"{number} {unit}" for number, unit in parts if number)
+    parts = [(days, "d"), (hours, "h")] if days else [(hours, "h"), (minutes, "m")]
+    return "".join(f"{number}{unit}" for number, unit in parts if number)
 
 
 def describe_next_change(
     calendar: Calendar, timestamp: datetime, override: ScheduleOverride | None, now: datetime | None
 ) -> str:
-    """Describe a schedule's state and next change, like `open, closes today at 18:00, in 2 h 10 min`.
+    """Describe a schedule's state and next change, like `open, closes today at 18:00, in 2h10m`.
 
     Args:
         calendar: The parsed schedule.
         timestamp: The time at which to evaluate it.
         override: The manual override, if any.
-        now: The current time, which enables wording such as `today` and `in 2 h`. Pass None if `timestamp` is another
-            time, to get a full date and `2 h later`.
+        now: The current time, which enables wording such as `today` and `in 2h`. Pass None if `timestamp` is another
+            time, to get a full date and `2h later`.
     """
     state = "open" if is_window_open(calendar, timestamp, override) else "closed"
     change = next_change(calendar, timestamp, override)

@@ -65,7 +65,7 @@ def test_claiming_again_keeps_the_claim_and_sets_or_removes_its_expiry(lab, clai
 
     output = lab.cli("claim", "rack-1", "--for", "2h").stdout
     assert f'nodeclaim "{claimed}" updated; expires ' in output
-    assert "in 2 h" in output
+    assert "in 2h" in output
     expires_at = lab.get("nodeclaim", claimed)["spec"]["expiresAt"]
     assert expires_at in lab.kubectl("get", "nodeclaims").stdout
     status = " ".join(lab.cli("status").stdout.split())

@@ -390,9 +390,9 @@ def test_return_button_of_a_cluster_api_machine_does_not_apply_to_a_later_reclai
     [
         (
             "machines/homelab/rack-4/claim",
-            '{"for": "1d"}',
+            '{"for": "1w"}',
             422,
-            'for: duration "1d" is invalid: use the units s, m and h',
+            'for: duration "1w" is invalid: use the units s, m, h and d',
         ),
         ("machines/homelab/rack-4/claim", '{"for": "-1h"}', 422, "for: "),
         ("machines/homelab/rack-4/claim", '{"for": ""}', 422, "for: "),

@@ -117,13 +117,13 @@ class PrometheusSpotScheduleSpec(Spec):
     """The value to compare with, for example `"0.15"`."""
     hysteresis: Annotated[Decimal, _NOT_NEGATIVE] = "0"
     """Once active, stay active until the value is this far on the other side of the threshold."""
-    min_on_time: Annotated[Duration, max_duration("168h")] = timedelta()
+    min_on_time: Annotated[Duration, max_duration("7d")] = timedelta()
     """Stay active for at least this long."""
-    min_off_time: Annotated[Duration, max_duration("168h")] = timedelta()
+    min_off_time: Annotated[Duration, max_duration("7d")] = timedelta()
     """After being active, stay inactive for at least this long."""
     interval: Annotated[Duration, min_duration("1s"), max_duration("24h")] = timedelta(minutes=1)
     """Time between two queries."""
-    max_age: Annotated[Duration, min_duration("1s"), max_duration("168h")] = timedelta(minutes=5)
+    max_age: Annotated[Duration, min_duration("1s"), max_duration("7d")] = timedelta(minutes=5)
     """Older data makes the schedule provider not ready. Unless `query` is a plain selector, set `timestampQuery`."""
     timestamp_query: Annotated[str, Bounds(max_length=4096)] = ""
     """PromQL query that returns when the data was measured, in Unix seconds. Defaults to `timestamp(<query>)`."""

@@ -109,7 +109,7 @@ class WakeOnDemand(KubeModel):
 
     pods: WakeFor = WakeFor.ALL
     """`All` replaces Cluster Autoscaler for this pool. `Pinned` wakes only for pods that are tied to one machine."""
-    idle_timeout: Annotated[Duration, POSITIVE_DURATION, max_duration("720h")] = timedelta(minutes=10)
+    idle_timeout: Annotated[Duration, POSITIVE_DURATION, max_duration("30d")] = timedelta(minutes=10)
     """How long no pod must need a machine before it is powered off."""
     ignore_pods: Annotated[list[PodSelector], ListType("atomic"), Bounds(max_items=32)] = Field(default_factory=list)
     """Pods that wake no machine of the pool and keep none on. They are evicted even if they have local data.

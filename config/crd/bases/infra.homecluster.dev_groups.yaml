@@ -73,21 +73,25 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 315360000
+                  message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or
+                    14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
               scaleDownUnreadyTime:
                 description: How long a machine must be unready before it is powered off.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 315360000
+                  message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or
+                    14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
               maxNodeProvisionTime:
                 description: 'How long Cluster Autoscaler waits for a node.
 
@@ -101,11 +105,13 @@ spec:
                   message: 'must be greater than zero: omit the field to use the default'
                   messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use
                     the default'''
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 315360000
+                  message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or
+                    14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
               zeroOrMaxNodeScaling:
                 description: Cluster Autoscaler powers on either all machines of the pool or none.
                 type: boolean
@@ -253,11 +259,13 @@ spec:
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
-                        && duration(self.replace('µ', 'u')) <= duration('720h')
-                      message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number
-                        with a unit, such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 2592000
+                      message: 'not a duration of at most 30d: use the units s, m, h and d, such as 90s, 1h30m or
+                        14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 30d: use the units
+                        s, m, h and d, such as 90s, 1h30m or 14d'''
                     default: 10m0s
                   ignorePods:
                     description: 'Pods that wake no machine of the pool and keep none on. They are evicted even
@@ -423,11 +431,13 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
-                        && duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
-                        with a unit, such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 86400
+                      message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or
+                        14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units
+                        s, m, h and d, such as 90s, 1h30m or 14d'''
                     default: 2m0s
                   shedBelowCharge:
                     description: Also power off the machines when the UPS is on battery and its charge is below
@@ -442,22 +452,26 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
-                        && duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
-                        with a unit, such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 86400
+                      message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or
+                        14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units
+                        s, m, h and d, such as 90s, 1h30m or 14d'''
                     default: 30s
                   resumeAfter:
                     description: How long mains power must be back before the machines may start again.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
-                        && duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
-                        with a unit, such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 86400
+                      message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or
+                        14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units
+                        s, m, h and d, such as 90s, 1h30m or 14d'''
                     default: 5m0s
                   resumeAboveCharge:
                     description: Also wait until the charge has reached this percentage.
@@ -473,20 +487,20 @@ spec:
                 properties:
                   afterOff:
                     description: How long a machine may stay off before it is booted, for example `14d` or `36h`.
-                    maxLength: 32
                     x-kubernetes-int-or-string: true
+                    maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^[0-9]{1,3}d(([01]?[0-9]|2[0-3])h)?$') || type(self)
-                        == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') && duration(self.replace('µ',
-                        'u')) <= duration('23999h')
-                      message: 'not a duration of less than 1000 days: use whole days, hours or both, such as 14d,
-                        36h or 1d12h'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of less than 1000 days: use
-                        whole days, hours or both, such as 14d, 36h or 1d12h'''
                     - rule: type(self) != string || self.matches('[1-9]')
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 86400000
+                      message: 'not a duration of at most 1000d: use the units s, m, h and d, such as 90s, 1h30m
+                        or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 1000d: use the
+                        units s, m, h and d, such as 90s, 1h30m or 14d'''
                     default: 336h0m0s
                   duration:
                     description: How long the machine stays on once it is ready, at most 24h. The end of a window
@@ -498,11 +512,13 @@ spec:
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
-                        && duration(self.replace('µ', 'u')) <= duration('24h')
-                      message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
-                        with a unit, such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 86400
+                      message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or
+                        14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units
+                        s, m, h and d, such as 90s, 1h30m or 14d'''
                     default: 1h0m0s
                   windows:
                     description: When a machine may be booted. Empty means at any time.
@@ -564,11 +580,12 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('10m')
-                  message: 'not a duration of at most 10m: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 600
+                  message: 'not a duration of at most 10m: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
               template:
                 description: Describes the nodes to Cluster Autoscaler. To scale up from zero, set this or `nodeCapacity`
                   on slots.
@@ -693,11 +710,13 @@ spec:
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
-                        && duration(self.replace('µ', 'u')) <= duration('87600h')
-                      message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a
-                        number with a unit, such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 315360000
+                      message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m
+                        or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the
+                        units s, m, h and d, such as 90s, 1h30m or 14d'''
                     default: 5m0s
                   onTimeout:
                     description: '`Wait` keeps the machine on while pods remain. `Force` deletes them, even past
@@ -757,7 +776,7 @@ spec:
                 type: object
                 properties:
                   keepFor:
-                    description: Give the machine a claim that expires after this time, at most 720h. By default,
+                    description: Give the machine a claim that expires after this time, at most 30d. By default,
                       it is powered off again.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
@@ -766,11 +785,13 @@ spec:
                       message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
                         use the default'''
-                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$')
-                        && duration(self.replace('µ', 'u')) <= duration('720h')
-                      message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number
-                        with a unit, such as 90s or 12m10s'''
+                    - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24
+                        * duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                        'u').replace('d', 'ns')).getSeconds() <= 2592000
+                      message: 'not a duration of at most 30d: use the units s, m, h and d, such as 90s, 1h30m or
+                        14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 30d: use the units
+                        s, m, h and d, such as 90s, 1h30m or 14d'''
               nodeObjects:
                 description: 'Whether the Node object is kept or deleted when its machine is powered off.
 

@@ -166,11 +166,13 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('87600h')
-                  message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 315360000
+                  message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or
+                    14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
               ttlSecondsAfterFinished:
                 description: Seconds for which the finished claim is kept. The operator keeps it for at least 120
                   seconds.
@@ -188,11 +190,12 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('24h')
-                  message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 86400
+                  message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
             required:
             - slotRef
             - request

@@ -92,37 +92,41 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('168h')
-                  message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 604800
+                  message: 'not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 7d: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
                 default: 0s
               minOffTime:
                 description: After being active, stay inactive for at least this long.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('168h')
-                  message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 604800
+                  message: 'not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 7d: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
                 default: 0s
               interval:
                 description: Time between two queries.
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') ||
-                    duration(self.replace('µ', 'u')) >= duration('1s')
+                - rule: type(self) != string || !self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') || 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() >= 1
                   message: 'too short: use at least 1s'
                   messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('24h')
-                  message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 86400
+                  message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
                 default: 1m0s
               maxAge:
                 description: Older data makes the schedule provider not ready. Unless `query` is a plain selector,
@@ -130,15 +134,17 @@ spec:
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:
-                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') ||
-                    duration(self.replace('µ', 'u')) >= duration('1s')
+                - rule: type(self) != string || !self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') || 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() >= 1
                   message: 'too short: use at least 1s'
                   messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
-                - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$') &&
-                    duration(self.replace('µ', 'u')) <= duration('168h')
-                  message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
-                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number
-                    with a unit, such as 90s or 12m10s'''
+                - rule: type(self) == string && self.matches('^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$') && 24 *
+                    duration(self.replace('µ', 'u').replace('d', 'h')).getSeconds() - 23 * duration(self.replace('µ',
+                    'u').replace('d', 'ns')).getSeconds() <= 604800
+                  message: 'not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                  messageExpression: '''"'' + string(self) + ''" is not a duration of at most 7d: use the units
+                    s, m, h and d, such as 90s, 1h30m or 14d'''
                 default: 5m0s
               timestampQuery:
                 description: PromQL query that returns when the data was measured, in Unix seconds. Defaults to

@@ -18,6 +18,7 @@ from homelab_autoscaler.cli.init.run import Init, InitOptions
 from homelab_autoscaler.cli.init.settings import Session
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT
 from homelab_autoscaler.cli.power_test import clean_up_on_signals
+from homelab_autoscaler.cli.settings_flags import parse_seconds
 from homelab_autoscaler.install.power_method import suggested_methods
 
 _DEFAULT_POOL: Final = "homelab"
@@ -88,8 +89,8 @@ def init(
         typer.Option("--print-secrets", help="Print new Secrets to stdout, for SOPS or kubeseal. Do not create them."),
     ] = False,
     timeout: Annotated[
-        float, typer.Option(min=0, metavar="SECONDS", help="How long to wait for each lookup or test.")
-    ] = PROBE_TIMEOUT,
+        str, typer.Option(metavar="DURATION", help="How long to wait for each lookup or test.")
+    ] = f"{PROBE_TIMEOUT:g}s",
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
     namespace: NamespaceOption = None,
@@ -119,6 +120,7 @@ def init(
         # For GitOps: write homelab.yaml and an encrypted Secret, and apply nothing
         homelab-autoscaler init mini-1 --power wakeOnLan+ssh --no-apply --print-secrets | kubeseal > secret.json
     """
+    seconds = parse_seconds("--timeout", timeout)
     clean_up_on_signals()
     flags = Flags(power or (), settings or (), secret_files or ())
     terminal = Terminal(is_interactive=sys.stdin.isatty(), use_stderr=print_secrets)
@@ -132,7 +134,7 @@ def init(
         repeated_flags=[*pool_flags, f"--file={file}"] if file else pool_flags,
     )
     with open_cluster(kubeconfig, context, namespace) as cluster:
-        installation = Installation(cluster, timeout)
+        installation = Installation(cluster, seconds)
         session = Session(installation, flags, terminal, Credentials(installation, flags, terminal))
         Init(session, options).run(list(dict.fromkeys([*(nodes or ()), *flags.nodes])))
 

@@ -28,7 +28,7 @@ from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_names
 from homelab_autoscaler.cli.power_test import PowerCycleRunner, clean_up_on_signals
 from homelab_autoscaler.cli.power_transcript import ProbeTranscript, probe_with_transcripts
 from homelab_autoscaler.cli.program import as_invoked
-from homelab_autoscaler.cli.settings_flags import read_settings
+from homelab_autoscaler.cli.settings_flags import parse_seconds, read_settings
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.request import PowerAction
@@ -64,7 +64,7 @@ def status(
     debug: Annotated[
         bool, typer.Option("--debug", help="Also print the exchange with each device, without secrets.")
     ] = False,
-    timeout: Annotated[float, typer.Option(min=0, metavar="SECONDS", help="How long to wait.")] = PROBE_TIMEOUT,
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait.")] = f"{PROBE_TIMEOUT:g}s",
     output: DataFormatOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
@@ -89,6 +89,7 @@ def status(
     """
     if debug and not probe:
         raise UsageError("--debug records a new check, so it cannot be used with --no-probe.")
+    seconds = parse_seconds("--timeout", timeout)
     transcripts: list[ProbeTranscript] = []
     with open_cluster(kubeconfig, context, namespace, all_namespaces) as cluster:
         if machines:
@@ -96,9 +97,9 @@ def status(
         else:
             slots = [slot for name in cluster.namespaces() for slot in cluster.client.list(Node, name).items]
         if debug:
-            results, transcripts = probe_with_transcripts(cluster.client, cluster.clock, slots, timeout)
+            results, transcripts = probe_with_transcripts(cluster.client, cluster.clock, slots, seconds)
         elif probe:
-            results = probe_in_all_namespaces(cluster.client, cluster.clock, slots, timeout)
+            results = probe_in_all_namespaces(cluster.client, cluster.clock, slots, seconds)
         else:
             results = [(slot, _last_known_power(slot)) for slot in slots]
     rows = [

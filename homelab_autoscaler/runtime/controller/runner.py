@@ -173,7 +173,7 @@ class ControllerRunner:
         if not ready and not stop.is_set():
             missing = ", ".join(self._cache.unsynced()) or "events not yet delivered"
             raise CacheSyncError(
-                f"controller {self.name}: informers did not sync within {self._sync_timeout:g} s: {missing}"
+                f"controller {self.name}: informers did not sync within {self._sync_timeout:g}s: {missing}"
             )
 
     def run(self, stop: StopSignal) -> None:

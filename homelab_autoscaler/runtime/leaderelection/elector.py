@@ -73,13 +73,13 @@ class LeaderElectionOptions:
             raise ValueError("leader election needs the name of a Lease")
         if self.retry_period <= 0 or self.renew_deadline <= self.retry_period * RETRY_JITTER_FACTOR:
             raise ValueError(
-                f"leader election: renew_deadline ({self.renew_deadline:g} s) must be longer than "
-                f"{RETRY_JITTER_FACTOR:g} x retry_period ({self.retry_period:g} s), which must be positive"
+                f"leader election: renew_deadline ({self.renew_deadline:g}s) must be longer than "
+                f"{RETRY_JITTER_FACTOR:g} x retry_period ({self.retry_period:g}s), which must be positive"
             )
         if self.lease_duration <= self.renew_deadline:
             raise ValueError(
-                f"leader election: lease_duration ({self.lease_duration:g} s) must be longer than "
-                f"renew_deadline ({self.renew_deadline:g} s)"
+                f"leader election: lease_duration ({self.lease_duration:g}s) must be longer than "
+                f"renew_deadline ({self.renew_deadline:g}s)"
             )
 
 
@@ -150,7 +150,7 @@ class LeaderElector:
                 cause = f": {self._last_error}" if self._last_error and not self._is_held_by_other() else ""
                 raise LeadershipLost(
                     f"lost the lease {self._namespace}/{self._options.name}: not renewed within "
-                    f"{self._options.renew_deadline:g} s (holder: {holder}){cause}"
+                    f"{self._options.renew_deadline:g}s (holder: {holder}){cause}"
                 )
 
     def release(self) -> bool:

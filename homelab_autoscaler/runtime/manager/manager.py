@@ -232,7 +232,7 @@ class Manager:
             if stop.is_set():
                 return
             missing = ", ".join(self.cache.unsynced())
-            raise CacheSyncError(f"informers did not sync within {self.options.cache_sync_timeout:g} s: {missing}")
+            raise CacheSyncError(f"informers did not sync within {self.options.cache_sync_timeout:g}s: {missing}")
         self._non_leaders.start()
         for runner in list(self._controllers.values()):
             runner.warm_up(stop)
@@ -286,7 +286,7 @@ class Manager:
         self._watch_transport.close()
         if still_running and is_graceful and self._failure is None:
             self._failure = StopTimeoutError(
-                f"runnables did not stop within {timeout:g} s: {', '.join(sorted(set(still_running)))}"
+                f"runnables did not stop within {timeout:g}s: {', '.join(sorted(set(still_running)))}"
             )
 
     def handle_leadership_lost(self, error: LeadershipLost) -> None:
@@ -383,13 +383,13 @@ class Manager:
                 raise RuntimeError(f"informers have not synced yet: {', '.join(missing)}")
             silence = self.cache.seconds_since_contact()
             if self.cache.informers() and silence > self.options.cache_max_silence:
-                raise RuntimeError(f"an informer has received nothing from the API server for {silence:.0f} s")
+                raise RuntimeError(f"an informer has received nothing from the API server for {silence:.0f}s")
 
         def check_election() -> None:
             options = self.options.leader_election
             age = self.leadership.seconds_since_renewal()
             if options is not None and age is not None and age > options.lease_duration + _ELECTION_TOLERANCE:
-                raise RuntimeError(f"the Lease was last renewed {age:.0f} s ago, but this process has not exited")
+                raise RuntimeError(f"the Lease was last renewed {age:.0f}s ago, but this process has not exited")
 
         self.checks.add_readyz("informers", check_caches)
         self.checks.add_healthz("leader-election", check_election)

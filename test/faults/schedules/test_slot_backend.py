@@ -319,7 +319,7 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
 def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
     cluster = active_workstation
     cluster.create_pod("work")
-    cluster.apply_schedule(gracefulShutdownTimeout="1h30m", nodeDrainTimeout="soon")
+    cluster.apply_schedule(gracefulShutdownTimeout="90 minutes", nodeDrainTimeout="soon")
     cluster.advance_to("09:20")
     cluster.run(295)
     assert active_claims(cluster)

@@ -335,7 +335,7 @@ def test_freeze_and_unfreeze_commands_change_pools(cluster, monkeypatch, capsys)
     cli_freeze.freeze(until="90m", reason="new breaker")
     lines, stderr = printed()
     assert [line.split(" until ")[0] for line in lines] == ['pool "other" frozen', 'pool "pool" frozen']
-    assert all(" Mar " in line and line.endswith(", for 1 h 30 min") for line in lines)
+    assert all(" Mar " in line and line.endswith(", for 1h30m") for line in lines)
     assert f"may power a machine on or off: {claim.name}-startup" in stderr
     cluster.run(5)
     assert "new breaker" in frozen_condition(cluster).message

@@ -175,7 +175,7 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
     assert re.search(r"cp +no, it is a control plane node", screen)
     assert f"PASS  {server}" in screen
     assert f"power test {server}" in screen
-    assert re.search(r"(?s)powers off each machine, .* for 10 min.*\nApply", screen), (
+    assert re.search(r"(?s)powers off each machine, .* for 10m.*\nApply", screen), (
         "the user is told before the decision"
     )
     assert lab.cluster.client.get(Group, lab.pool, POOLS_NAMESPACE).spec.wake_on_demand.pods == "All"

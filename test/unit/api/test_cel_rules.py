@@ -72,7 +72,7 @@ def test_valid_values_are_accepted(rules, admitted):
         (QUANTITY, ["16 cores", "", "-1", "1Gib", "two", "1 Gi", "1e", "."], '"500m" or "32Gi"'),
         (DECIMAL, ["-0.1", "50%", ".", "NaN", "0,5"], 'such as "0.5"'),
         (RATE, ["cheap", "-1", "1,5", ""], 'such as "0.012"'),
-        (DURATION, ["10", 10, "ten", "10 s", "-5m", "s", "", "5d", "99999999h"], "such as 90s or 12m10s"),
+        (DURATION, ["10", 10, "ten", "10 s", "-5m", "s", "", "5w"], "such as 90s, 1h30m or 14d"),
         (KEY, ["bad key", "/x", "x/", "", "a/b/c", "a..b/c", "-a/c", f"{'a.' * 127}b/k"], "DOMAIN/NAME"),
         (VALUE, ["x y", "-x", "x/"], "use letters"),
         (LABEL, ["Pool", "a.b", "-a", ""], "lower-case"),
@@ -107,9 +107,9 @@ def test_formatted_duration_passes_validation_and_round_trips(value):
 
 
 @pytest.mark.slow
-@given(st.text(alphabet="0123456789.hmsun -", max_size=12) | st.sampled_from(["1h1m", "1us", "1.5s"]))
+@given(st.text(alphabet="0123456789.dhmsun -", max_size=12) | st.sampled_from(["1h1m", "1us", "1.5s"]))
 def test_every_accepted_duration_can_be_parsed(text):
-    is_above_any_limit = re.search("[0-9]{7}[.0-9]*h", text)  # Each field also has a maximum.
+    is_above_any_limit = re.search("[0-9]{6}", text)  # Each field also has a maximum.
     if not violations(DURATION, text) and not is_above_any_limit:
         assert parse_duration(text).total_seconds() >= 0
 

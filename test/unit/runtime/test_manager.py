@@ -170,7 +170,7 @@ def test_default_grace_period_is_30_seconds(start):
     error = running.end()
     release.set()
     assert isinstance(error, StopTimeoutError)
-    assert "30 s" in str(error)
+    assert "30s" in str(error)
 
 
 @pytest.mark.requirement("RUNTIME-81")

@@ -58,5 +58,5 @@ def test_documented_chart_matches_first_example():
 
 def test_documented_error_messages_match_real_ones():
     fields = {"timezone": "europe/berlin", "daysOfWeek": ["Monday-Friday"], "hoursOfDay": ["9"]}
-    spec = OFFICE.spec.model_copy(update={"schedule": Schedule.model_validate(fields), "node_drain_timeout": "1h30m"})
+    spec = OFFICE.spec.model_copy(update={"schedule": Schedule.model_validate(fields), "node_drain_timeout": "soon"})
     assert "\n".join(map(str, validate_spec(spec))) + "\n" in [text for _, text in BLOCKS]

@@ -95,7 +95,7 @@ def test_hour_ranges_are_inclusive_and_wrap(texts, found):
         ("86400s", MAX_DURATION),
     ],
 )
-def test_duration_accepts_number_with_one_unit(text, found):
+def test_duration_accepts_what_five_spot_accepts(text, found):
     assert duration_or_default(text, DEFAULT_DURATION) == found
     assert validate_spec(spec(gracefulShutdownTimeout=text, nodeDrainTimeout=text)) == []
 
@@ -107,8 +107,6 @@ def test_duration_accepts_number_with_one_unit(text, found):
         " ",
         "5",
         "m",
-        "1h30m",
-        "1.5h",
         "-5m",
         "5 m",
         "5M",
@@ -125,7 +123,7 @@ def test_invalid_duration_is_reported_and_uses_default(text):
     assert duration_or_default(text, DEFAULT_DURATION) == DEFAULT_DURATION
     (fault,) = validate_spec(spec(nodeDrainTimeout=text))
     assert (fault.field, fault.value, fault.blocks) == ("spec.nodeDrainTimeout", text, Blocks.NOTHING)
-    assert "(s, m or h) up to 24h" in fault.message
+    assert "at most 24h" in fault.message
 
 
 def with_window(start="09:00", end="17:00", **fields):

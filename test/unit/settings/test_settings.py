@@ -88,7 +88,7 @@ def test_environment_variable_accepts_seconds_or_duration(monkeypatch, text, sec
 @pytest.mark.parametrize(
     ("field", "value", "expected_error"),
     [
-        ("job_timeout", "ten minutes", "use the units s, m and h"),
+        ("job_timeout", "ten minutes", "use the units s, m, h and d"),
         ("job_timeout", "0", "greater than 0"),
         ("lock_timeout", -5, "greater than 0"),
         ("lock_timeout", float("inf"), "finite"),

@@ -134,11 +134,11 @@ def test_time_is_formatted_relative_to_today(instant, expected):
     ("seconds", "expected"),
     [
         (29, "less than a minute"),
-        (59, "1 min"),
-        (7800, "2 h 10 min"),
-        (7199.5, "2 h"),
-        (86400, "1 d"),
-        (3 * 86400 + 4 * 3600 + 240, "3 d 4 h"),
+        (59, "1m"),
+        (7800, "2h10m"),
+        (7199.5, "2h"),
+        (86400, "1d"),
+        (3 * 86400 + 4 * 3600 + 240, "3d4h"),
     ],
 )
 def test_duration_is_formatted_with_at_most_two_units(seconds, expected):
@@ -147,14 +147,13 @@ def test_duration_is_formatted_with_at_most_two_units(seconds, expected):
 
 def test_next_change_is_described_in_one_sentence():
     now = berlin("2026-03-06 15:50")
-    assert describe_next_change(calendar(), now, None, now) == "open, closes today at 18:00, in 2 h 10 min"
+    assert describe_next_change(calendar(), now, None, now) == "open, closes today at 18:00, in 2h10m"
     friday_night = berlin("2026-03-06 18:00")
     assert (
-        describe_next_change(calendar(), friday_night, None, friday_night)
-        == "closed, opens Monday at 09:00, in 2 d 15 h"
+        describe_next_change(calendar(), friday_night, None, friday_night) == "closed, opens Monday at 09:00, in 2d15h"
     )
     assert describe_next_change(calendar(), friday_night, None, None) == (
-        "closed, opens Monday, 9 March 2026 at 09:00, 2 d 15 h later"
+        "closed, opens Monday, 9 March 2026 at 09:00, 2d15h later"
     )
     always = calendar(windows=[{"from": "00:00", "to": "24:00"}])
     assert describe_next_change(always, now, None, now) == "open, with no change in the next 400 days"
