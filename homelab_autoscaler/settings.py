@@ -70,6 +70,7 @@ class Settings(BaseModel):
         extra="forbid",
         use_attribute_docstrings=True,
         validate_default=True,
+        defer_build=True,
     )
 
     @model_validator(mode="before")

@@ -150,6 +150,7 @@ class KubeModel(BaseModel):
         populate_by_name=True,
         extra="ignore",
         ser_json_timedelta="float",
+        defer_build=True,  # A command uses few of the models that it imports.
     )
 
     rules: ClassVar[tuple[CelRule, ...]] = ()

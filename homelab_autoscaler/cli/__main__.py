@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import os
 import sys
 
 from homelab_autoscaler.cli.program import COMPLETE_VARIABLE, as_invoked, program_name
+
+_SERVERS = frozenset({"manager", "home-assistant", "dashboard", "sandbox", "demo"})
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -26,6 +30,10 @@ def main(arguments: list[str] | None = None) -> int:
 
         with run.detach_log() as log:
             return run.main(os.environ, log, query_only=argv[1] == "probe")
+    if arguments is None and _SERVERS.isdisjoint(argv):
+        # A short command would spend a quarter of its time searching imported modules for garbage, also at its exit.
+        gc.set_threshold(500_000)
+        atexit.register(gc.freeze)
     if COMPLETE_VARIABLE in os.environ:
         from homelab_autoscaler.cli.commands.completion import complete  # noqa: PLC0415
 

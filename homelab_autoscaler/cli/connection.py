@@ -34,7 +34,6 @@ from homelab_autoscaler.runtime import (
     UnauthorizedError,
     load_config,
 )
-from homelab_autoscaler.runtime.cache import ApiListWatch
 from homelab_autoscaler.runtime.client import Transport
 
 if TYPE_CHECKING:
@@ -94,6 +93,8 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
         ServerUnavailableError: The API server is unreachable, overloaded or failing.
         CommandError: The request is denied, or a CRD is missing.
     """
+    from homelab_autoscaler.runtime.cache import ApiListWatch  # noqa: PLC0415 - slow to import
+
     clock = SystemClock()
     transport = Transport(config, clock)
     try:

@@ -15,7 +15,6 @@ from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason
-from homelab_api.v2alpha1.demand import WakeOnDemand
 from homelab_api.v2alpha1.nodeclaim import StrayPod
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.ranking import hourly_rate
@@ -23,6 +22,7 @@ from homelab_autoscaler.claim.sources import ROLLOUT, WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.demand.backoff import template_key, templates_of
 from homelab_autoscaler.demand.cluster import key_of
+from homelab_autoscaler.demand.idle_claims import NOT_NEEDED, idle_timeout, is_candidate
 from homelab_autoscaler.demand.pod_fit.fit import why_unfit
 from homelab_autoscaler.demand.upcoming import find_feature_wait, settled_at
 from homelab_autoscaler.demand.usage import is_lasting, is_workload
@@ -51,7 +51,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.node_protection import NodeProtection
 
-NOT_NEEDED: Final = "NotNeeded"
 RELEASE_BLOCKED: Final = "ReleaseBlocked"
 NEEDED_BY_PODS: Final = "NeededByPods"
 WAITING_FOR_FEATURES: Final = "WaitingForFeatures"
@@ -96,7 +95,7 @@ class Candidate:
     @property
     def due_at(self) -> datetime:
         """When the idle timeout ends."""
-        return self.idle_since + _timeout(self.group)
+        return self.idle_since + idle_timeout(self.group)
 
     @property
     def is_free(self) -> bool:
@@ -148,19 +147,6 @@ def _describe(blocking_pods: Sequence[BlockingPod]) -> str:
     return " ".join(entry.describe() for entry in blocking_pods[:_MAX_LISTED_PODS]) + more
 
 
-def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:
-    """Return whether wake on demand ends this claim. It ends its own even after `wakeOnDemand` was removed."""
-    source = source_of(claim)
-    if group is None or not source.released_when_idle or claim.spec.unsupported_reason:
-        return False
-    return source is WAKE_ON_DEMAND or not group.uses_cluster_autoscaler
-
-
-def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
-    """Return whether the claim is ready, and wake on demand releases it once its machine is idle."""
-    return claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
-
-
 def stays_on_for_pods(snapshot: SlotSnapshot, settings: Settings) -> bool:
     """Return whether a pod that needs the machine gets a new claim when the owning claim or a power cut ends."""
     claim, group, node = snapshot.owning_claim, snapshot.group, snapshot.node
@@ -196,16 +182,6 @@ def demand_intent_from_status(inputs: IntentInput) -> Intent:
     snapshot = inputs.snapshot
     need = stored_need(snapshot.owning_claim) if stays_on_for_pods(snapshot, inputs.settings) else ""
     return Intent(successor=pod_successor(snapshot, need))
-
-
-def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
-    """Return when the claim is released according to its stored condition, or None if something keeps it."""
-    stored = claim.condition(ClaimCondition.IDLE)
-    if group is None or not is_candidate(claim, group):
-        return None
-    if stored is None or stored.reason != NOT_NEEDED or stored.last_transition_time is None:
-        return None
-    return stored.last_transition_time + _timeout(group)
 
 
 def plan_releases(
@@ -256,10 +232,6 @@ def plan_releases(
         plan.append(replace(candidate, blocker=blocker, blocked_until=until, is_upcoming=wait is not None))
     # Of the machines that are due, the empty ones are released first, so that no pod is moved twice.
     return sorted(plan, key=lambda entry: (max(entry.due_at, now), len(entry.evicted), key_of(entry.slot)))
-
-
-def _timeout(group: Group) -> timedelta:
-    return (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout
 
 
 def _split_blocking_pods(

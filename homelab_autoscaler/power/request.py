@@ -6,6 +6,7 @@ import hashlib
 import json
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from pydantic import TypeAdapter, ValidationError, with_config
@@ -126,7 +127,7 @@ class PowerRequest:
 
     def to_json(self) -> str:
         """Serialize the request as one line of JSON. Equal requests produce equal text."""
-        data = _REQUEST_CODEC.dump_python(self, mode="json", by_alias=True, exclude_defaults=True)
+        data = _codec().dump_python(self, mode="json", by_alias=True, exclude_defaults=True)
         return json.dumps(data, sort_keys=True)  # The Wake-on-LAN admission policy depends on the spaces.
 
     @classmethod
@@ -137,9 +138,11 @@ class PowerRequest:
             ValueError: The text is not a valid request.
         """
         try:
-            return _REQUEST_CODEC.validate_json(text)
+            return _codec().validate_json(text)
         except ValidationError as error:
             raise ValueError(f"invalid power request: {error.errors()[0]['msg']} in {text[:200]!r}") from error
 
 
-_REQUEST_CODEC: Final = TypeAdapter(PowerRequest)
+@cache
+def _codec() -> TypeAdapter[PowerRequest]:
+    return TypeAdapter(PowerRequest)

@@ -29,15 +29,14 @@ A minimal operator:
 Clocks, random generators and object sources are injected, so that tests can replace them. See docs/design/runtime.md.
 """
 
-from homelab_autoscaler.runtime.cache import Cache, Informer, Lister
+from importlib import import_module
+from typing import TYPE_CHECKING
+
 from homelab_autoscaler.runtime.client import Client, ObjectList
 from homelab_autoscaler.runtime.client.config import ClientConfig, ConfigError, load_config
 from homelab_autoscaler.runtime.client.objects import get_or_none, patch_metadata, reread
 from homelab_autoscaler.runtime.client.patch import ApplyPatch, JsonPatch, MergePatch, Patch, StrategicMergePatch
 from homelab_autoscaler.runtime.clock import Clock, SystemClock
-from homelab_autoscaler.runtime.controller import Controller
-from homelab_autoscaler.runtime.controller.builder import ControllerBuilder
-from homelab_autoscaler.runtime.controller.reconcile import Reconciler, Request, Result, TerminalError
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
     ApiError,
@@ -59,11 +58,35 @@ from homelab_autoscaler.runtime.errors import (
     UnauthorizedError,
     UnavailableError,
 )
-from homelab_autoscaler.runtime.leaderelection import LeaderElectionOptions, Leadership, LeadershipLost
-from homelab_autoscaler.runtime.manager import Manager, ManagerOptions, Runnable, run_process
-from homelab_autoscaler.runtime.recorder import DEDUPE_BY_REASON, EventRecorder
 from homelab_autoscaler.runtime.server_clock import ServerClock
 from homelab_autoscaler.runtime.stop import StopSignal
+
+# A command that only sends requests must not wait for these modules and their libraries, so they load on first use.
+_LAZY_NAMES = {
+    "cache": ("Cache", "Informer", "Lister"),
+    "controller": ("Controller",),
+    "controller.builder": ("ControllerBuilder",),
+    "controller.reconcile": ("Reconciler", "Request", "Result", "TerminalError"),
+    "leaderelection": ("LeaderElectionOptions", "Leadership", "LeadershipLost"),
+    "manager": ("Manager", "ManagerOptions", "Runnable", "run_process"),
+    "recorder": ("DEDUPE_BY_REASON", "EventRecorder"),
+}
+if TYPE_CHECKING:
+    from homelab_autoscaler.runtime.cache import Cache, Informer, Lister
+    from homelab_autoscaler.runtime.controller import Controller
+    from homelab_autoscaler.runtime.controller.builder import ControllerBuilder
+    from homelab_autoscaler.runtime.controller.reconcile import Reconciler, Request, Result, TerminalError
+    from homelab_autoscaler.runtime.leaderelection import LeaderElectionOptions, Leadership, LeadershipLost
+    from homelab_autoscaler.runtime.manager import Manager, ManagerOptions, Runnable, run_process
+    from homelab_autoscaler.runtime.recorder import DEDUPE_BY_REASON, EventRecorder
+else:
+
+    def __getattr__(name: str) -> object:
+        for module, names in _LAZY_NAMES.items():
+            if name in names:
+                return getattr(import_module(f"{__name__}.{module}"), name)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
 
 __all__ = [
     "DEDUPE_BY_REASON",

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimCondition
-from homelab_autoscaler.demand.idle import is_released_when_idle, release_due_at
+from homelab_autoscaler.demand.idle_claims import is_released_when_idle, release_due_at
 from homelab_autoscaler.demand.trigger import Trigger
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
 from homelab_autoscaler.views.models import IdleReport, WakeOnDemandReport

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import timeit
 from pathlib import Path
 
 from bench_fleet import FleetBenchmark
@@ -20,6 +21,10 @@ from homelab_simulation.demo.processes import ChildProcesses
 
 RUNS = 11
 MACHINES = 10
+STATUS_BAR = 1.2
+"""Seconds, on a computer where `LOOP` takes `LOOP_SECONDS`."""
+LOOP = "sum(i*i for i in range(10**6))"
+LOOP_SECONDS = 0.22
 
 
 def main() -> None:
@@ -30,7 +35,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
         FleetBenchmark(MACHINES, Path(name), children).start()
         seconds = median_seconds(runs, "status", f"--kubeconfig={name}/kubeconfig", f"--namespace={pool.NAMESPACE}")
-    report(f"status, {MACHINES} machines, median", seconds, 1, "s")
+        loop = statistics.median(timeit.repeat(LOOP, number=1, repeat=runs))
+    bar = round(STATUS_BAR * loop / LOOP_SECONDS, 2)
+    report(f"status, {MACHINES} machines, median (the reference loop takes {loop * 1000:.0f} ms)", seconds, bar, "s")
 
 
 def median_seconds(runs: int, *arguments: str) -> float:

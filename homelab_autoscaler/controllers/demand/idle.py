@@ -18,7 +18,8 @@ from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
 from homelab_autoscaler.claim.transitions import is_released_as_unneeded
 from homelab_autoscaler.controllers.demand.throttle import PlanThrottle
 from homelab_autoscaler.controllers.mappers import pool_changed
-from homelab_autoscaler.demand.idle import PODS_UNKNOWN, is_candidate, needed_by, plan_releases
+from homelab_autoscaler.demand.idle import PODS_UNKNOWN, needed_by, plan_releases
+from homelab_autoscaler.demand.idle_claims import is_candidate
 from homelab_autoscaler.demand.pod_fit.pods import PodSummary
 from homelab_autoscaler.demand.stuck_drain import find_stuck_drain, stuck_since
 from homelab_autoscaler.demand.usage import Usage, is_workload

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.claim.sources import is_in_target
 from homelab_autoscaler.demand.cluster import key_of
-from homelab_autoscaler.demand.idle import is_candidate, plan_releases, pod_successor, stays_on_for_pods
+from homelab_autoscaler.demand.idle import plan_releases, pod_successor, stays_on_for_pods
+from homelab_autoscaler.demand.idle_claims import is_candidate
 from homelab_autoscaler.demand.plan import min_size_request
 from homelab_autoscaler.demand.usage import Usage
 from homelab_autoscaler.lifecycle.intent import Intent

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import Lease
 from homelab_autoscaler.runtime import ApiError, NotFoundError
-from homelab_autoscaler.runtime.cache import is_older
+from homelab_autoscaler.runtime.client.objects import is_older
 
 if TYPE_CHECKING:
     from datetime import datetime

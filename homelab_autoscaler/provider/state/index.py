@@ -21,8 +21,8 @@ from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, WatchPosition, key_of
-from homelab_autoscaler.runtime.cache import is_older
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.runtime.client.objects import is_older
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys, find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request, read_reclaim_request

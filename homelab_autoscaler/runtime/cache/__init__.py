@@ -17,7 +17,6 @@ from homelab_autoscaler.runtime.cache.store import (
     Lister,
     Store,
     Transform,
-    is_older,
     object_key,
 )
 
@@ -42,6 +41,5 @@ __all__ = [
     "Transform",
     "Watch",
     "WatchEvent",
-    "is_older",
     "object_key",
 ]

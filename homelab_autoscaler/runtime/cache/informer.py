@@ -9,8 +9,9 @@ from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, Event, UpdateEvent
 from homelab_autoscaler.runtime.cache.reflector import Reflector, ReflectorOptions, key_of
 from homelab_autoscaler.runtime.cache.registration import Handler, Registration
-from homelab_autoscaler.runtime.cache.store import Lister, Store, Transform, is_older
+from homelab_autoscaler.runtime.cache.store import Lister, Store, Transform
 from homelab_autoscaler.runtime.client.decoding import UnreadableObserver, to_model
+from homelab_autoscaler.runtime.client.objects import is_older
 
 if TYPE_CHECKING:
     import random

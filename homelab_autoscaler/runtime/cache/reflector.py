@@ -26,7 +26,8 @@ import orjson
 import structlog
 
 from homelab_autoscaler.runtime.cache.backoff import Backoff
-from homelab_autoscaler.runtime.cache.store import is_older, object_key
+from homelab_autoscaler.runtime.cache.store import object_key
+from homelab_autoscaler.runtime.client.objects import is_older
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     BadRequestError,

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.cache.indexers import NAMESPACE_INDEX, Indexer, Indices
+from homelab_autoscaler.runtime.client.objects import is_older
 
 if TYPE_CHECKING:
     import builtins  # Inside a class with a `list` method, annotations need `builtins.list` for the type.
@@ -200,14 +201,3 @@ class Lister(Generic[T]):
             KeyError: There is no such index.
         """
         return self._store.index_values(index)
-
-
-def is_older(version: str, than: str) -> bool:
-    """Return whether one resourceVersion is older than another. False if they are not comparable.
-
-    The versions of one kind are increasing integers. Kubernetes guarantees this since 1.35, and earlier releases
-    behave the same way.
-    """
-    if not (version.isdigit() and than.isdigit()):
-        return False
-    return int(version) < int(than)

@@ -13,7 +13,6 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, TypeVar, get_args, get_origin
 
 import orjson
-import structlog
 from pydantic import BaseModel, ValidationError
 
 from homelab_api import bounded_json
@@ -34,7 +33,6 @@ _MAX_BUFFERED_VALUES: Final = 150_000
 """The most values that orjson may parse at once. They take up to 15 MB."""
 _SMALL_OBJECT_SIZE: Final = 64 * 1024
 """An object up to this size, as `bounded_json` counts it, is kept whole."""
-_log = structlog.get_logger("homelab_autoscaler.runtime.decoding")
 
 UnreadableObserver = Callable[[KubeObject], None]
 """Called with each object that has `metadata.unreadable_field` set, every time that it is read."""
@@ -91,7 +89,11 @@ def to_model(kind: type[T], body: JsonObject, observers: Iterable[UnreadableObse
         problem = error.errors(include_input=False)[0]
         field = ".".join(map(str, problem["loc"])), problem["msg"]
         reported = kind.model_construct(metadata=ObjectMeta.model_validate({**identity, "unreadable_field": field}))
-        _log.error("skipping invalid object", resource=kind.resource.group_resource, field=field, **identity)
+        import structlog  # noqa: PLC0415 - slow to import
+
+        structlog.get_logger("homelab_autoscaler.runtime.decoding").error(
+            "skipping invalid object", resource=kind.resource.group_resource, field=field, **identity
+        )
     if reported.metadata.unreadable_field is not None:
         for observer in observers:
             observer(reported)

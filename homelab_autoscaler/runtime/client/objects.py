@@ -45,3 +45,14 @@ def patch_metadata(client: Client, obj: T, metadata: Mapping[str, object], **fie
     """
     body = {"metadata": {**metadata, "resourceVersion": obj.metadata.resource_version}, **fields}
     return client.patch(type(obj), obj.name, obj.namespace or None, MergePatch(body))
+
+
+def is_older(version: str, than: str) -> bool:
+    """Return whether one resourceVersion is older than another. False if they are not comparable.
+
+    The versions of one kind are increasing integers. Kubernetes guarantees this since 1.35, and earlier releases
+    behave the same way.
+    """
+    if not (version.isdigit() and than.isdigit()):
+        return False
+    return int(version) < int(than)

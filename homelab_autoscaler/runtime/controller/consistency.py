@@ -11,7 +11,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
-from homelab_autoscaler.runtime.cache import is_older, object_key
+from homelab_autoscaler.runtime.cache import object_key
+from homelab_autoscaler.runtime.client.objects import is_older
 
 if TYPE_CHECKING:
     from contextvars import Token

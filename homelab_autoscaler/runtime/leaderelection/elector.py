@@ -16,7 +16,7 @@ import structlog
 
 from homelab_api.core import Lease, LeaseSpec
 from homelab_api.meta import JsonObject, ObjectMeta, format_micro_time
-from homelab_autoscaler.runtime.cache import is_older
+from homelab_autoscaler.runtime.client.objects import is_older
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,

@@ -35,7 +35,8 @@ from homelab_autoscaler.claim.sources import (
     source_of,
 )
 from homelab_autoscaler.claim.transitions import can_hand_over, end_reason
-from homelab_autoscaler.demand.idle import is_released_when_idle, stored_need
+from homelab_autoscaler.demand.idle import stored_need
+from homelab_autoscaler.demand.idle_claims import is_released_when_idle
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running

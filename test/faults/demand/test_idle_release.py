@@ -14,7 +14,7 @@ from homelab_api.core.apps import Deployment
 from homelab_api.core.policy import PodDisruptionBudget
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, NodeClaim
-from homelab_autoscaler.demand.idle import release_due_at
+from homelab_autoscaler.demand.idle_claims import release_due_at
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 from kube_sandbox.kubelet.runtime import RUN_SECONDS

@@ -74,3 +74,10 @@ def test_agent_startup_loads_no_large_library(tmp_path):
 def test_short_lived_commands_do_not_load_the_http_server(module):
     code = f"import sys, homelab_autoscaler.{module}; sys.exit('aiohttp' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], timeout=60, check=True)
+
+
+@pytest.mark.slow
+def test_status_loads_neither_the_controller_runtime_nor_pod_scheduling():
+    loaded = set(subprocess.check_output([*COMMAND, "status", "--help"], text=True, timeout=60).split())
+    assert "homelab_autoscaler.views.slot_summary" in loaded
+    assert loaded & {"asyncio", "prometheus_client", "structlog", "homelab_api.core.scheduling"} == set()

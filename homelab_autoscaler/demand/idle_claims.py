@@ -1,0 +1,44 @@
+"""Which claims wake on demand releases, and when. This needs no pods, so views can import it cheaply."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase
+from homelab_api.v2alpha1.demand import WakeOnDemand
+from homelab_autoscaler.claim.sources import WAKE_ON_DEMAND, source_of
+
+if TYPE_CHECKING:
+    from datetime import datetime, timedelta
+
+    from homelab_api.v2alpha1 import Group, NodeClaim
+
+NOT_NEEDED: Final = "NotNeeded"
+
+
+def is_released_when_idle(claim: NodeClaim, group: Group | None) -> bool:
+    """Return whether wake on demand ends this claim. It ends its own even after `wakeOnDemand` was removed."""
+    source = source_of(claim)
+    if group is None or not source.released_when_idle or claim.spec.unsupported_reason:
+        return False
+    return source is WAKE_ON_DEMAND or not group.uses_cluster_autoscaler
+
+
+def is_candidate(claim: NodeClaim, group: Group | None) -> bool:
+    """Return whether the claim is ready, and wake on demand releases it once its machine is idle."""
+    return claim.wants_machine and claim.phase is ClaimPhase.READY and is_released_when_idle(claim, group)
+
+
+def release_due_at(claim: NodeClaim, group: Group | None) -> datetime | None:
+    """Return when the claim is released according to its stored condition, or None if something keeps it."""
+    stored = claim.condition(ClaimCondition.IDLE)
+    if group is None or not is_candidate(claim, group):
+        return None
+    if stored is None or stored.reason != NOT_NEEDED or stored.last_transition_time is None:
+        return None
+    return stored.last_transition_time + idle_timeout(group)
+
+
+def idle_timeout(group: Group) -> timedelta:
+    """Return the pool's idle timeout, or the default if `wakeOnDemand` was removed."""
+    return (group.spec.wake_on_demand or WakeOnDemand()).idle_timeout
