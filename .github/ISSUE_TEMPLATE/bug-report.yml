@@ -39,11 +39,10 @@ body:
   - type: textarea
     id: diagnostics
     attributes:
-      label: Diagnostics
+      label: Report file
       description: >-
-        The output of `homelab-autoscaler doctor` and `homelab-autoscaler explain <machine>`, and the operator's log
-        from the time of the problem.
-      render: text
+        Run `homelab-autoscaler doctor --report report.txt` soon after the problem, and drag the file here. It has
+        versions, objects, events and logs. It leaves out credentials, but not names and addresses, so read it first.
   - type: textarea
     id: transcript
     attributes:

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import platform
 import sys
 from collections import Counter
+from contextlib import suppress
 from dataclasses import asdict, replace
+from functools import partial
+from pathlib import Path  # noqa: TC003 - Typer evaluates the annotations
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.cli.app import single_command_app
+from homelab_autoscaler.cli.app import describe_version, single_command_app
 from homelab_autoscaler.cli.connection import (
+    CUSTOM_RESOURCES,
     AllNamespacesOption,
     ContextOption,
     KubeconfigOption,
@@ -19,21 +24,27 @@ from homelab_autoscaler.cli.connection import (
     open_cluster,
     parse_autoscaler_flag,
 )
-from homelab_autoscaler.cli.errors import CommandError, CommandExitCode
+from homelab_autoscaler.cli.errors import CommandError, CommandExitCode, UsageError, warn
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.doctor import autoscaler, conditions, devices, features, migration, pool, rollouts
 from homelab_autoscaler.doctor import cluster as installation
 from homelab_autoscaler.doctor.finding import CheckOutcome
+from homelab_autoscaler.doctor.report import NOTICE, Report
 from homelab_autoscaler.doctor.state import DoctorTarget, list_in_pools, read_doctor_state
+from homelab_autoscaler.install.lookup import find_operator_namespace
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot.takeover import is_inherited_slot
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from contextlib import AbstractContextManager
 
+    from homelab_autoscaler.cli.cluster import Cluster
     from homelab_autoscaler.doctor.finding import Finding
     from homelab_autoscaler.doctor.state import DoctorState
 
@@ -91,6 +102,13 @@ def doctor(
     operator_namespace: Annotated[
         str | None, typer.Option(metavar="NAME", help="The operator's namespace.", show_default="found automatically")
     ] = None,
+    report: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE",
+            help="Also write versions, results, objects, events and logs to a file, without credentials.",
+        ),
+    ] = None,
     output: DataFormatOption = None,
     kubeconfig: KubeconfigOption = None,
     context: ContextOption = None,
@@ -110,12 +128,16 @@ def doctor(
         # Also verify the Wake-on-LAN MAC addresses
         homelab-autoscaler doctor --check-mac
 
+        # Write a file to attach to a bug report
+        homelab-autoscaler doctor --report report.txt
+
         # Print JSON, without running Jobs in the cluster
         homelab-autoscaler doctor --no-probe -o json
     """
     autoscaler_deployment = parse_autoscaler_flag(cluster_autoscaler) if cluster_autoscaler else None
+    connect = partial(open_cluster, kubeconfig, context, namespace, all_namespaces)
     try:
-        with open_cluster(kubeconfig, context, namespace, all_namespaces) as cluster:
+        with connect() as cluster:
             client, clock = cluster.client, cluster.clock
             target = DoctorTarget(tuple(cluster.namespaces()), operator_namespace, autoscaler_deployment)
             state = read_doctor_state(client, clock, target)
@@ -131,13 +153,19 @@ def doctor(
                 mac_probes = probe_in_all_namespaces(client, clock, slots, request_prefix=MAC_PROBE_PREFIX)
                 state = replace(state, mac_probes=mac_probes)
     except CommandError as error:
+        if report:
+            # The error for an invalid kubeconfig can quote its credentials.
+            reason = "the kubeconfig cannot be used" if isinstance(error, UsageError) else error
+            _write_report(report, f"The checks could not run: {reason}", connect, operator_namespace)
         # Exit with code 2, because code 1 is reserved for problems that the checks found.
         raise CommandError(str(error), CommandExitCode.USAGE) from error
     findings = run_checks(state)
     if output:
         print_data([asdict(finding) for finding in findings], output)
     else:
-        _print_findings(findings)
+        typer.echo("\n".join(_format_findings(findings, color=True)))
+    if report:
+        _write_report(report, "\n".join(_format_findings(findings, color=False)), connect, operator_namespace)
     if any(finding.status is CheckOutcome.FAIL for finding in findings):
         raise typer.Exit(CommandExitCode.FAILED)
 
@@ -147,16 +175,39 @@ def run_checks(state: DoctorState) -> list[Finding]:
     return [finding for check in CHECKS for finding in check(state)]
 
 
-def _print_findings(findings: Sequence[Finding]) -> None:
+def _format_findings(findings: Sequence[Finding], *, color: bool) -> Iterator[str]:
     width = max(len(finding.check) for finding in findings)
     for finding in findings:
         text = f"{finding.subject}: {finding.message}" if finding.subject else finding.message
-        status = typer.style(finding.status.value, fg=_COLORS.get(finding.status))
-        typer.echo(f"{status}  {finding.check:{width}}  {as_invoked(text)}")
+        status = typer.style(finding.status.value, fg=_COLORS.get(finding.status)) if color else finding.status
+        yield f"{status}  {finding.check:{width}}  {as_invoked(text)}"
         if finding.fix:
-            typer.echo(f"      {'':{width}}  Fix: {as_invoked(finding.fix)}")
+            yield f"      {'':{width}}  Fix: {as_invoked(finding.fix)}"
     count = Counter(finding.status for finding in findings)
-    typer.echo(f"\nSummary: {', '.join(f'{count[outcome]} {outcome}' for outcome in CheckOutcome)}")
+    yield f"\nSummary: {', '.join(f'{count[outcome]} {outcome}' for outcome in CheckOutcome)}"
+
+
+def _write_report(
+    file: Path, results: str, connect: Callable[[], AbstractContextManager[Cluster]], operator_namespace: str | None
+) -> None:
+    report = Report([describe_version(), platform.platform()], results)
+    try:
+        with connect() as cluster:
+            namespaces = [POOLS_NAMESPACE]
+            with suppress(ApiError):  # The report shows the errors of its own requests.
+                namespaces = cluster.namespaces()
+                operator_namespace = operator_namespace or find_operator_namespace(cluster.client)
+            target = DoctorTarget(tuple(namespaces), operator_namespace)
+            report.collect(cluster.client, cluster.clock, target, CUSTOM_RESOURCES)
+    except CommandError:
+        report.missing.append("All other objects, events and logs: no connection to the API server")
+    try:
+        file.write_text(report.render(), encoding="utf-8")
+    except OSError as error:
+        raise UsageError(f"--report: cannot write {file}: {error.strerror}. Choose another path.") from error
+    typer.echo(f"Wrote {file}. {NOTICE}", err=True)
+    if file.suffix not in {".txt", ".log"}:
+        warn("to attach the file to a GitHub issue, give it a name that ends with .txt.")
 
 
 app = single_command_app(doctor)
