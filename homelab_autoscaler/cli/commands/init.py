@@ -16,6 +16,7 @@ from homelab_autoscaler.cli.init.credentials import Credentials
 from homelab_autoscaler.cli.init.installation import Installation
 from homelab_autoscaler.cli.init.run import Init, InitOptions
 from homelab_autoscaler.cli.init.settings import Session
+from homelab_autoscaler.cli.init.watts import parse_watts_flags
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT
 from homelab_autoscaler.cli.power_test import clean_up_on_signals
 from homelab_autoscaler.cli.settings_flags import parse_seconds
@@ -55,6 +56,14 @@ def init(
             "--secret-file",
             metavar="[NODE:]DRIVER.KEY=FILE",
             help='Read a credential from a file, or from stdin with "-". Can be repeated.',
+        ),
+    ] = None,
+    watts: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="[NODE:]WATTS",
+            help="The power that a new machine draws when idle, for energy use and savings. Can be repeated.",
+            show_default="ask, or else a rough estimate",
         ),
     ] = None,
     pool: Annotated[
@@ -131,6 +140,7 @@ def init(
         autoscaling=autoscaling,
         apply=apply,
         print_secrets=print_secrets,
+        watts=parse_watts_flags(watts or ()),
         repeated_flags=[*pool_flags, f"--file={file}"] if file else pool_flags,
     )
     with open_cluster(kubeconfig, context, namespace) as cluster:

@@ -34,6 +34,7 @@ from homelab_autoscaler.cli.init.autoscaling import (
 from homelab_autoscaler.cli.init.discovery import lookup_slot
 from homelab_autoscaler.cli.init.preview import preview_pods
 from homelab_autoscaler.cli.init.settings import DeviceForm
+from homelab_autoscaler.cli.init.watts import ask_watts
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.cli.program import as_invoked
@@ -50,7 +51,7 @@ from homelab_autoscaler.slot.power_test import PowerTest, has_passed_test
 from homelab_autoscaler.slot.probe_record import ProbeOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from pathlib import Path
 
     from homelab_api.meta import JsonObject, KubeObject
@@ -82,6 +83,7 @@ class InitOptions:
     Attributes:
         autoscaling: None if the user has not decided yet.
         apply: None if the user has not decided yet.
+        watts: The idle watts by node name, where "" means all nodes.
         repeated_flags: The flags with which another run finds the same pool and file.
     """
 
@@ -90,6 +92,7 @@ class InitOptions:
     autoscaling: Autoscaling | None
     apply: bool | None
     print_secrets: bool
+    watts: Mapping[str, int]
     repeated_flags: Sequence[str]
 
 
@@ -120,6 +123,8 @@ class Init:
             self._check_selection(node_names)
         else:
             node_names = self._select_nodes()
+        for name in sorted(self._options.watts.keys() - {"", *node_names}):
+            raise UsageError(f'--watts: "{name}" is not a selected node. Use one of {", ".join(node_names)}.')
         new_nodes = [name for name in node_names if name not in self._slots]
         file = self._options.file
         if new_nodes and not os.access(file if file.exists() else file.parent, os.W_OK):
@@ -285,6 +290,8 @@ class Init:
             return body
 
         body = self._terminal.retry(define)
+        watts = self._options.watts
+        body["spec"]["watts"] = {"idle": watts.get(node_name) or watts.get("") or ask_watts(self._terminal, node)}
         self._to_write.append(body)
         self._slots[node_name] = Node.from_json(body)
         return self._slots[node_name]
@@ -320,6 +327,9 @@ class Init:
         """Return the node's slot, and collect its missing Secrets. Raise UsageError if a flag contradicts the slot."""
         slot, flags = self._slots[node_name], self._session.flags
         self._terminal.print(f"Keeping the existing settings of {slot.name}")
+        watts = self._options.watts.get(node_name) or self._options.watts.get("")
+        if watts and (slot.spec.watts is None or slot.spec.watts.idle != watts):
+            self._terminal.print(f"Warning: --watts applies only to new machines. Edit spec.watts.idle of {slot.name}.")
         steps = list(_steps(slot))
         method = flags.method(node_name)
         differs = method is not None and {method.on, method.off} != {step.driver for _, step in steps}

@@ -87,6 +87,7 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
         ("Autoscaling", "1"),
         ("Number", "1"),
         ("Suspend", "n"),
+        ("Watts", ""),
         ("Press Enter", set_up_machine),
         ("Apply", "y"),
         ("Test .* now", "n"),

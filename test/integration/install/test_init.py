@@ -16,11 +16,12 @@ from devices.talos import TalosMachine
 from doc_snippets import code_blocks
 from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 from terminal import run_in_terminal
+from web_site import WebClient, serve_with_sign_in
 
 from homelab_api.core import CoreNode, Pod, Secret
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
-from homelab_autoscaler.install.roles import AUTOSCALER, POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -168,6 +169,7 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
             ("redfish.address", f"127.0.0.1:{bmc.port}"),
             ("redfish.username", "admin"),
             ("redfish.password", bmc.secrets["password"]),
+            ("Watts", ""),
             ("Apply", ""),
             ("Test .* now", ""),
         )
@@ -320,6 +322,7 @@ def test_terminal_dialogue_asks_for_the_requests_of_http(lab):
         ("http.status", "{path: /led, onValues: ['ON'], offValues: ['OFF']}"),
         ("http.toggle", "true"),
         ("http.auth", ""),
+        ("Watts", ""),
         ("Apply", "n"),
     )
 
@@ -338,6 +341,7 @@ def test_wrong_answer_is_rejected_at_once_and_earlier_answers_are_kept(lab):
         *(("File with", file) for file in wrong_files),
         ("Store it anyway", ""),
         ("File with", lab.talosconfig("os:operator")),
+        *(("Watts", watts) for watts in ("many", "0", "45 W")),
         flags=[
             node,
             "--power=wol+talos",
@@ -348,6 +352,7 @@ def test_wrong_answer_is_rejected_at_once_and_earlier_answers_are_kept(lab):
         ],
     )
 
+    assert lab.slots_in_file()[node]["watts"] == {"idle": 45}
     assert screen.count("has the role os:admin") == 1
     assert lab.slots_in_file()[node]["power"]["startup"]["wakeOnLan"]["mac"] == "52:54:00:12:35:01"
     secret = lab.cluster.client.get(Secret, f"{node}-talos", POOLS_NAMESPACE)
@@ -357,7 +362,7 @@ def test_wrong_answer_is_rejected_at_once_and_earlier_answers_are_kept(lab):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("command", [None, "systemctl suspend", "sudo -n systemctl suspend"])
 def test_suspend_gets_the_field_the_sudo_rule_and_the_unit(lab, command):
-    flags = [*variant_flags(lab, 90, *VARIANTS[0]), "--autoscaling=none", "--no-apply"]
+    flags = [*variant_flags(lab, 90, *VARIANTS[0]), "--autoscaling=none", "--no-apply", "--watts=20"]
     if command:
         flags.append(f"--set=ssh.command={command}")
     first = lab.init(*flags).stdout if command else lab.init_in_terminal(("Suspend", "y"), ("Press", ""), flags=flags)
@@ -366,6 +371,26 @@ def test_suspend_gets_the_field_the_sudo_rule_and_the_unit(lab, command):
     assert (power.get("sleep"), power["shutdown"]["ssh"]["command"]) == ("restart", "sudo -n systemctl suspend")
     for output in (first, lab.init(*flags).stdout):
         assert re.search(r"(?s)NOPASSWD: [^\n]* suspend.*enable kubelet-after-sleep", output)
+
+
+@pytest.mark.exhaustive
+def test_first_screen_of_the_web_ui_has_no_unknown_value_after_init(lab):
+    nodes = given, estimated = lab.machine("given"), lab.machine("estimated")
+    flags = [*nodes, "--power=wol+ssh", "--set=ssh.hostKey=ssh-ed25519 AAAAC3NzaC1lZDI1NTE5", "--apply"]
+    for number, node in enumerate(nodes):
+        flags += [f"--set={node}:wakeOnLan.mac=52:54:00:12:36:0{number}", f"--set={node}:ssh.host={node}.invalid"]
+    assert '"typo" is not a selected node' in lab.init(*flags, "--watts=typo:70", code=2).stderr
+
+    (estimate,) = re.findall(r"rough estimate of (\d+) W", lab.init(*flags, f"--watts={given}:70").stdout)
+
+    watts = {name: spec["watts"]["idle"] for name, spec in lab.slots_in_file().items()}
+    assert watts == {given: 70, estimated: int(estimate)}
+    token = lab.cluster.client.request_token(OPERATOR_NAMESPACE, MANAGER, 600)
+    with serve_with_sign_in(lab.cluster) as port:
+        page = WebClient(port, token).get("/dashboard").text
+    parts = re.findall(rf'(?s)id="(?:totals|energy|row/[^"]*{lab.pool}).*?</(?:dl|tr)>', page)
+    assert len(parts) == 4
+    assert "unknown" not in "".join(parts)
 
 
 def plug_flags(address):

@@ -1,0 +1,54 @@
+"""Asks for the idle power of a machine, from which the operator estimates energy use and savings."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.quantity import parse_quantity, valid_quantities
+from homelab_autoscaler.cli.errors import UsageError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.core import CoreNode
+    from homelab_autoscaler.cli.init.answers import Terminal
+
+_GPU_RESOURCES: Final = ("nvidia.com/gpu", "amd.com/gpu")
+
+
+def parse_watts_flags(values: Iterable[str]) -> dict[str, int]:
+    """Return the values of `--watts` by node name, where "" means all nodes. Raises UsageError."""
+    parts = (text.replace("=", ":").rpartition(":") for text in values)
+    try:
+        return {node: _parse_watts(watts) for node, _, watts in parts}
+    except UsageError as error:
+        raise UsageError(f"--watts: {error}") from error
+
+
+def _parse_watts(text: str) -> int:
+    match = re.fullmatch(r"([1-9][0-9]{0,4}) ?[wW]?", text)
+    if match is None:
+        raise UsageError(f'"{text}" is invalid. Use a whole number of watts from 1 to 99999, such as 45.')
+    return int(match[1])
+
+
+def estimate_watts(node: CoreNode) -> int:
+    """Return a rough guess of the idle watts, from the node's CPU architecture, CPU count and graphics card."""
+    resources = {name: parse_quantity(amount) for name, amount in valid_quantities(node.status.capacity).items()}
+    base, per_cpu = (2, 0.5) if node.metadata.labels.get(names.LABEL_ARCH, "").startswith("arm") else (6, 2)
+    # The number of GPUs is ignored, because time slicing multiplies it.
+    gpu = 25 if any(map(resources.get, _GPU_RESOURCES)) else 0
+    return round(base + per_cpu * float(resources.get("cpu", 4)) + gpu)
+
+
+def ask_watts(terminal: Terminal, node: CoreNode) -> int:
+    """Return the user's answer, or the estimate if there is no terminal."""
+    estimate = estimate_watts(node)
+    if terminal.is_interactive:
+        return terminal.ask_until_valid("  Watts when idle, or Enter for a rough estimate", _parse_watts, str(estimate))
+    terminal.print(
+        f"  Using a rough estimate of {estimate} W when idle. To correct it, edit the slot's spec.watts.idle."
+    )
+    return estimate
