@@ -8,9 +8,7 @@ slot's `timeoutSeconds` or a Group's `maxNodeProvisionTime`.
 
 from __future__ import annotations
 
-import math
 import os
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, Final, Self
@@ -39,11 +37,11 @@ class DurationMarker:
 
 
 def to_seconds(text: str) -> float:
-    """Parse a duration, or a number of seconds that is not negative. Raises ValueError for any other text."""
-    with suppress(ValueError):
-        if 0 <= float(text) < math.inf:
-            return float(text)
-    return parse_duration(text).total_seconds()
+    """Parse a duration or a number of seconds. Raises ValueError for any other text."""
+    try:
+        return float(text)
+    except ValueError:
+        return parse_duration(text).total_seconds()
 
 
 def _parse_seconds(value: object) -> object:
@@ -68,7 +66,6 @@ class Settings(BaseModel):
     model_config = ConfigDict(
         frozen=True,
         extra="forbid",
-        use_attribute_docstrings=True,
         validate_default=True,
         defer_build=True,
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+from homelab_api.docstrings import field_descriptions
 from homelab_api.meta import format_duration
 from homelab_autoscaler.cli.settings_flags import env_var_name, flag_name, format_default
 from homelab_autoscaler.settings import Settings, is_common
@@ -35,7 +36,7 @@ def settings_page() -> str:
 
 def _table(*, common: bool) -> str:
     rows = (
-        f"| `{flag_name(name)}` | {format_default(field)} | {field.description} |"
+        f"| `{flag_name(name)}` | {format_default(field)} | {field_descriptions(Settings)[name]} |"
         for name, field in Settings.model_fields.items()
         if is_common(field) is common
     )

@@ -7,6 +7,7 @@ the defaults. The model validates all values, so errors read the same for every 
 from __future__ import annotations
 
 import inspect
+import math
 import os
 from datetime import timedelta
 from typing import TYPE_CHECKING, Annotated, Any
@@ -14,7 +15,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 from pydantic import ValidationError
 
+from homelab_api.docstrings import field_descriptions
 from homelab_api.meta import format_duration
+from homelab_api.schema import DURATION_FIX
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.help import ADVANCED_HEADING
 from homelab_autoscaler.settings import ENV_PREFIX, Settings, is_common, is_duration, to_seconds
@@ -52,7 +55,7 @@ def _settings_parameters() -> Iterator[inspect.Parameter]:
     for name, field in Settings.model_fields.items():
         option: Any = typer.Option(
             flag_name(name),
-            help=field.description,
+            help=field_descriptions(Settings)[name],
             metavar="DURATION" if is_duration(field) else "NUMBER",
             show_default=format_default(field),
             rich_help_panel="Settings" if is_common(field) else ADVANCED_HEADING,
@@ -100,6 +103,9 @@ def parse_seconds(flag: str, text: str) -> float:
         UsageError: The value is malformed.
     """
     try:
-        return to_seconds(text)
+        seconds = to_seconds(text)
     except ValueError as error:
         raise UsageError(f"{flag}: {error}") from error
+    if not 0 <= seconds < math.inf:
+        raise UsageError(f'{flag}: duration "{text}" is invalid: {DURATION_FIX}')
+    return seconds

@@ -6,18 +6,15 @@ below the fields. They are parsed from the source code here, so that importing t
 
 from __future__ import annotations
 
-import ast
 import importlib
 import inspect
-import textwrap
 import types
 from datetime import datetime, timedelta
 from enum import StrEnum
 from functools import cache
 from typing import TYPE_CHECKING, Annotated, Any, Final, Union, get_args, get_origin
 
-from pydantic import BaseModel
-
+from homelab_api.docstrings import field_descriptions
 from homelab_api.meta import MAX_SCALAR_LENGTH, KubeModel, format_duration
 from homelab_api.schema import (
     DURATION_RULE,
@@ -34,6 +31,7 @@ from homelab_api.schema import (
 )
 
 if TYPE_CHECKING:
+    from pydantic import BaseModel
     from pydantic.fields import FieldInfo
 
     from homelab_api.meta import JsonObject
@@ -58,30 +56,6 @@ class SchemaError(TypeError):
 
 
 @cache
-def field_descriptions(model: type[BaseModel]) -> dict[str, str]:
-    """Return the docstring below each field of the model and its base classes, keyed by field name."""
-    descriptions: dict[str, str] = {}
-    for base in reversed(model.__mro__):
-        if base is object or not issubclass(base, BaseModel) or base.__module__.startswith("pydantic"):
-            continue
-        descriptions |= _own_field_descriptions(base)
-    return descriptions
-
-
-@cache
-def _own_field_descriptions(model: type[BaseModel]) -> dict[str, str]:
-    """Read the field docstrings from one class's source. Cached because all models share their base classes."""
-    descriptions: dict[str, str] = {}
-    body = ast.parse(textwrap.dedent(inspect.getsource(model))).body[0]
-    assert isinstance(body, ast.ClassDef)
-    for statement, following in zip(body.body, body.body[1:], strict=False):
-        match statement, following:
-            # A field `name: type`, followed by a string.
-            case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):
-                descriptions[name] = inspect.cleandoc(text)
-    return descriptions
-
-
 def model_description(model: type[BaseModel]) -> str:
     """Return the model's class docstring."""
     return inspect.cleandoc(model.__doc__ or "")

@@ -8,6 +8,7 @@ import pytest
 from pydantic import ValidationError
 
 import homelab_autoscaler
+from homelab_api.docstrings import field_descriptions
 from homelab_autoscaler.settings import Settings
 
 
@@ -118,8 +119,8 @@ def test_settings_are_immutable():
 
 
 def test_every_setting_has_description():
-    for name, field in Settings.model_fields.items():
-        assert field.description, name
+    for name in Settings.model_fields:
+        assert field_descriptions(Settings)[name], name
 
 
 def test_surplus_is_provision_time_beyond_boot_budget():
