@@ -155,7 +155,7 @@ homeAssistant:
     reclaim: true
     # Offer the switch that freezes a pool.
     freeze: true
-  # How long that switch freezes a pool. At most `168h`.
+  # How long that switch freezes a pool. At most `7d`.
   freezeDuration: 4h
   # Name of the cluster in MQTT topics and entity IDs. The default changes if you rebuild the cluster.
   clusterName: ''

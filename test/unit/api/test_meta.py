@@ -35,7 +35,7 @@ def test_parse_duration_accepts_go_units(text, value):
 
 @pytest.mark.parametrize("text", ["10", "", "10 s", "s", "5w", "-5m", "1h-5m", "ten"])
 def test_parse_duration_rejects_missing_or_unknown_unit(text):
-    with pytest.raises(ValueError, match=f'duration "{text}" is invalid.*"12m10s"'):
+    with pytest.raises(ValueError, match=f'duration "{text}" is invalid.*1h30m or 14d'):
         parse_duration(text)
 
 

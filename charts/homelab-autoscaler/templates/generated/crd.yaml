@@ -117,9 +117,9 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration of at most 10m: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''10m'')'
+                    - message: 'not a duration of at most 10m: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 10m: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 600'
                 drain:
                   default: {}
                   description: 'How a node is drained before its machine is powered off.'
@@ -137,9 +137,9 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                        - message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 315360000'
                   type: object
                 energy:
                   description: 'Electricity price and time zone for the energy report.'
@@ -188,12 +188,12 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration of less than 1000 days: use whole days, hours or both, such as 14d, 36h or 1d12h'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of less than 1000 days: use whole days, hours or both, such as 14d, 36h or 1d12h'''
-                          rule: 'type(self) == string && self.matches(''^[0-9]{1,3}d(([01]?[0-9]|2[0-3])h)?$'') || type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''23999h'')'
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
+                        - message: 'not a duration of at most 1000d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 1000d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400000'
                     duration:
                       default: '1h0m0s'
                       description: 'How long the machine stays on once it is ready, at most 24h. The end of a window does not shorten it.'
@@ -203,9 +203,9 @@ spec:
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
-                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                     timezone:
                       default: UTC
                       description: 'Time zone of the windows, for example `Europe/Berlin`.'
@@ -243,16 +243,16 @@ spec:
                   description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
                   properties:
                     keepFor:
-                      description: 'Give the machine a claim that expires after this time, at most 720h. By default, it is powered off again.'
+                      description: 'Give the machine a claim that expires after this time, at most 30d. By default, it is powered off again.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
-                        - message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
+                        - message: 'not a duration of at most 30d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 30d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 2592000'
                   type: object
                 maxNodeProvisionTime:
                   description: |-
@@ -265,9 +265,9 @@ spec:
                     - message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
-                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 315360000'
                 maxSize:
                   description: 'Maximum number of machines that Cluster Autoscaler requests. Also limited by the number of usable slots.'
                   format: int64
@@ -411,17 +411,17 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 315360000'
                 scaleDownUnreadyTime:
                   description: 'How long a machine must be unready before it is powered off.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 315360000'
                 scaleDownUtilizationThreshold:
                   description: 'A machine with a utilization below this fraction, such as "0.5", may be powered off.'
                   maxLength: 32
@@ -533,9 +533,9 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                     nut:
                       description: 'The UPS that supplies the machines.'
                       properties:
@@ -582,18 +582,18 @@ spec:
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                     shedAfter:
                       default: '2m0s'
                       description: 'Power off the machines after this time on battery. A low battery powers them off at once.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                        - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                        - message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                     shedBelowCharge:
                       description: 'Also power off the machines when the UPS is on battery and its charge is below this percentage.'
                       format: int64
@@ -621,9 +621,9 @@ spec:
                         - message: 'must be greater than zero: omit the field to use the default'
                           messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                           rule: 'type(self) != string || self.matches(''[1-9]'')'
-                        - message: 'not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'
-                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 720h: use a number with a unit, such as 90s or 12m10s'''
-                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
+                        - message: 'not a duration of at most 30d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration of at most 30d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                          rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 2592000'
                     ignorePods:
                       description: |-
                         Pods that wake no machine of the pool and keep none on. They are evicted even if they have local data.
@@ -1028,9 +1028,9 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                    - message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                 expiresAt:
                   description: 'When a Manual, ManualPowerOn or Maintenance claim ends. If omitted, the claim lasts until it is deleted.'
                   format: date-time
@@ -1041,9 +1041,9 @@ spec:
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 87600h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
+                    - message: 'not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 3650d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 315360000'
                 request:
                   description: 'The source of the claim and its pool.'
                   properties:
@@ -6776,10 +6776,10 @@ spec:
                   x-kubernetes-validations:
                     - message: 'too short: use at least 1s'
                       messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
-                    - message: 'not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
+                      rule: 'type(self) != string || !self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') || 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() >= 1'
+                    - message: 'not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 24h: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 86400'
                 maxAge:
                   default: '5m0s'
                   description: 'Older data makes the schedule provider not ready. Unless `query` is a plain selector, set `timestampQuery`.'
@@ -6788,28 +6788,28 @@ spec:
                   x-kubernetes-validations:
                     - message: 'too short: use at least 1s'
                       messageExpression: '''"'' + string(self) + ''" is too short: use at least 1s'''
-                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) >= duration(''1s'')'
-                    - message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                      rule: 'type(self) != string || !self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') || 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() >= 1'
+                    - message: 'not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 604800'
                 minOffTime:
                   default: '0s'
                   description: 'After being active, stay inactive for at least this long.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                    - message: 'not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 604800'
                 minOnTime:
                   default: '0s'
                   description: 'Stay active for at least this long.'
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
-                    - message: 'not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'
-                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 168h: use a number with a unit, such as 90s or 12m10s'''
-                      rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?([nuµm]?s|m|h))+$'') && duration(self.replace(''µ'', ''u'')) <= duration(''168h'')'
+                    - message: 'not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration of at most 7d: use the units s, m, h and d, such as 90s, 1h30m or 14d'''
+                      rule: 'type(self) == string && self.matches(''^(([0-9]*[.])?[0-9]+([nuµm]?s|[mhd]))+$'') && 24 * duration(self.replace(''µ'', ''u'').replace(''d'', ''h'')).getSeconds() - 23 * duration(self.replace(''µ'', ''u'').replace(''d'', ''ns'')).getSeconds() <= 604800'
                 query:
                   description: 'PromQL query that returns one series or a scalar.'
                   maxLength: 4096
