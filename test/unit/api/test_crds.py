@@ -128,7 +128,7 @@ def test_every_string_list_and_map_is_bounded():
 def test_every_duration_has_a_maximum():
     for path, node in all_schemas():
         if node.get("x-kubernetes-int-or-string") and path != "Node.spec.nodeCapacity[*]":
-            assert any("<= duration(" in rule["rule"] for rule in node["x-kubernetes-validations"]), path
+            assert any(".getSeconds() <= " in rule["rule"] for rule in node["x-kubernetes-validations"]), path
 
 
 def test_every_schema_is_structural():
