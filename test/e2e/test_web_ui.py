@@ -35,7 +35,7 @@ def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
     assert [boot["ready"] for boot in machine["boots"]] == [True]
     assert "NodeClaim" in {event["kind"] for event in machine["events"]}
     page = read_url(f"{leader}/dashboard/machines/default/rack-1")
-    assert "10 min ago" in page
+    assert "10m ago" in page
     assert "recorded by this replica since" in page
     assert "not the leader" not in page
     lab.assert_healthy()

@@ -342,7 +342,7 @@ def test_browser_boots_a_machine_in_two_clicks_and_a_foreign_page_cannot(chromiu
 
         row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
         row.locator("summary").click()
-        row.get_by_role("button", name="1 h").click()
+        row.get_by_role("button", name="1h").click()
         expect(row.locator(".status")).to_have_text("Ready")
         assert site.cluster.commands(machine) == ["on"]
         if site.mode == "token":

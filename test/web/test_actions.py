@@ -29,7 +29,7 @@ from homelab_autoscaler.web.endpoints import openapi
 pytestmark = pytest.mark.any_control_plane
 
 ALICE = username("alice")
-POWER_ON = ["1 h", "4 h", "Until a time…", "Until released"]
+POWER_ON = ["1h", "4h", "Until a time…", "Until released"]
 
 
 def get(homelab, kind, name, version="infra.homecluster.dev/v2alpha1"):
@@ -96,16 +96,16 @@ def test_menu_has_the_actions_that_fit_the_state(alice, key, labels):
 def test_shed_pool_offers_no_power_on_and_rejects_it(homelab, alice):
     with homelab.power_cut():
         homelab.report("Group", "rack", {"ups": {"state": "Shedding"}})
-        homelab.plane.eventually(lambda: "1 h" not in alice.menu("machine/homelab/rack-4"), "no button")
+        homelab.plane.eventually(lambda: "1h" not in alice.menu("machine/homelab/rack-4"), "no button")
         response = alice.act("machines/homelab/rack-4/claim")
     assert (response.status, claims(homelab, "rack-4")) == (409, [])
     assert "power cut" in response.json["error"]
-    wait_for_menu(homelab, alice, "machine/homelab/rack-4", "1 h")
+    wait_for_menu(homelab, alice, "machine/homelab/rack-4", "1h")
 
 
 def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, alice, machine):
     key = f"machine/homelab/{machine}"
-    response = alice.submit(alice.menu(key)["1 h"])
+    response = alice.submit(alice.menu(key)["1h"])
     (created,) = claims(homelab, machine)
     assert (response.status, created["spec"]["requestedBy"]) == (303, ALICE)
     assert hours_until(created["spec"]["expiresAt"]) == 1
@@ -115,7 +115,7 @@ def test_buttons_create_one_claim_in_the_users_name_and_change_its_end(homelab, 
     page = f"/dashboard/machines/homelab/{machine}"
     assert f"requested by a user ({ALICE})" in alice.get(page).text
     assert "homelab-autoscaler unclaim" not in alice.get(page).text
-    assert alice.submit(alice.menu("machine", page)["4 h"]).headers["Location"].startswith(page)
+    assert alice.submit(alice.menu("machine", page)["4h"]).headers["Location"].startswith(page)
     assert hours_until(claims(homelab, machine)[0]["spec"]["expiresAt"]) == 4
     alice.submit(alice.menu("machine", page)["Until released"])
     (changed,) = claims(homelab, machine)
@@ -139,7 +139,7 @@ def test_keep_off_lasts_until_a_time_or_until_it_is_undone(homelab, alice, machi
     assert not stored()
     alice.act(f"machines/homelab/{machine}/keep-off")
     menu = wait_for_menu(homelab, alice, key, "Undo the keep-off")
-    assert "It is no longer kept off" in alice.submit(menu["1 h"]).text
+    assert "It is no longer kept off" in alice.submit(menu["1h"]).text
     assert (bool(stored()), len(claims(homelab, machine))) == (False, 1)
 
 
@@ -277,7 +277,7 @@ def test_closed_schedule_needs_force_and_undoing_an_extension_asks_first(homelab
 def test_undo_button_that_did_not_ask_first_is_rejected_once_it_would_drain_the_machine(homelab, alice, machine):
     add_schedule(homelab, machine, is_open=True)
     key = f"machine/homelab/{machine}"
-    alice.submit(wait_for_menu(homelab, alice, key, "Skip this window…")["+4 h"])
+    alice.submit(wait_for_menu(homelab, alice, key, "Skip this window…")["+4h"])
     stale_url, extended = wait_for_menu(homelab, alice, key, "Undo the extension"), override(homelab, machine)
     # The regular window ends, and the extension does not.
     closed = {"spec": {"schedule": {"hoursOfDay": [str((datetime.now(UTC).hour + 12) % 24)]}}}
@@ -364,7 +364,7 @@ def test_cluster_api_machine_is_reclaimed_only_in_this_cluster(homelab, alice, m
     key = f"schedule/homelab/{machine}"
     homelab.plane.eventually(lambda: f"menu/{key}" in alice.get("/dashboard").text, "the schedule")
     menu = wait_for_menu(homelab, alice, key, "Reclaim…")
-    assert list(menu) == ["+1 h", "+4 h", "Skip this window…", "Reclaim…"]
+    assert list(menu) == ["+1h", "+4h", "Skip this window…", "Reclaim…"]
     workload = {"secretName": "lab-kubeconfig", "serverHash": "0" * 16}
     homelab.report("ScheduledMachine", machine, {"workloadCluster": workload}, SCHEDULE_VERSION)
     assert f"reclaim sm/{machine}" in alice.act(f"schedules/homelab/{machine}/reclaim").json["error"]

@@ -80,7 +80,7 @@ def test_pages_are_complete_without_javascript(chromium, origin):
 
 def test_keyboard_can_open_a_machine_and_copy_a_command(window, origin):
     page = open_tab(window, origin)
-    expect(row(page, "rack-2")).to_contain_text("expires in 3 h")
+    expect(row(page, "rack-2")).to_contain_text("expires in 3h")
     expect(row(page, "rack-3")).to_contain_text("must boot within")
     for key in ("Tab", "Tab", "Tab", "Enter"):
         page.keyboard.press(key)

@@ -341,8 +341,8 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         _offer_claim,
         _claim,
         (
-            MenuChoice("1 h", {"for": "1h"}),
-            MenuChoice("4 h", {"for": "4h"}),
+            MenuChoice("1h", {"for": "1h"}),
+            MenuChoice("4h", {"for": "4h"}),
             MenuChoice("Until a time"),
             MenuChoice("Until released", {}),
         ),
@@ -395,7 +395,7 @@ CONTROLS: Final[tuple[Control[Any, Any], ...]] = (
         lambda actor, _, schedule, body: schedules.extend(
             actor, schedule.obj, schedules.parse_extension("for", body.duration)
         ),
-        (MenuChoice("+1 h", {"for": "1h"}), MenuChoice("+4 h", {"for": "4h"})),
+        (MenuChoice("+1h", {"for": "1h"}), MenuChoice("+4h", {"for": "4h"})),
     ),
     Control(
         Action.SKIP,

@@ -14,8 +14,8 @@ function relative(at) {
   const left = (at - Date.now() - serverAheadMs) / 1000;
   const seconds = Math.abs(left);
   if (seconds < 10) return "just now";
-  const [size, unit] = [[86400, "d"], [3600, "h"], [60, "min"], [1, "s"]].find(([size]) => seconds >= 2 * size);
-  const distance = `${Math.round(seconds / size)} ${unit}`;
+  const [size, unit] = [[86400, "d"], [3600, "h"], [60, "m"], [1, "s"]].find(([size]) => seconds >= 2 * size);
+  const distance = `${Math.round(seconds / size)}${unit}`;
   return left > 0 ? `in ${distance}` : `${distance} ago`;
 }
 
