@@ -36,16 +36,19 @@ class DurationMarker:
     """Marks a field as a duration, so that `Settings.scaled` divides it."""
 
 
+def to_seconds(text: str) -> float:
+    """Parse a duration or a number of seconds. Raises ValueError for any other text."""
+    try:
+        return float(text)
+    except ValueError:
+        return parse_duration(text).total_seconds()
+
+
 def _parse_seconds(value: object) -> object:
     """Accept a timedelta, a number of seconds, or a string with a number or a duration."""
     if isinstance(value, timedelta):
         return value.total_seconds()
-    if isinstance(value, str):
-        try:
-            return float(value)
-        except ValueError:
-            return parse_duration(value).total_seconds()
-    return value
+    return to_seconds(value) if isinstance(value, str) else value
 
 
 Seconds = Annotated[float, BeforeValidator(_parse_seconds), Field(gt=0, allow_inf_nan=False), DurationMarker()]
@@ -63,8 +66,8 @@ class Settings(BaseModel):
     model_config = ConfigDict(
         frozen=True,
         extra="forbid",
-        use_attribute_docstrings=True,
         validate_default=True,
+        defer_build=True,
     )
 
     @model_validator(mode="before")

@@ -96,7 +96,7 @@ def test_phone_signs_in_with_one_tap_and_stays_signed_in_after_restarts(cluster,
             follow_link(page, proxy.origin)
             row = page.locator(f'[id="row/{POOLS_NAMESPACE}/{machine}"]')
             row.locator("summary").tap()
-            row.get_by_role("button", name="1 h").tap()
+            row.get_by_role("button", name="1h").tap()
             cluster.pool().until("the machine is powered on", lambda: cluster.commands(machine) == ["on"])
             page.goto(login.link)
             page.get_by_role("button", name="Sign in").tap()
