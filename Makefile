@@ -59,7 +59,7 @@ apt = flock --close $(VENV)/apt.lock $(AS_ROOT) sh -c \
 CONDA := flock --close $(VENV)/conda.lock micromamba create -q -y -c conda-forge -p
 
 .PHONY: demo
-demo: $(PROJECT_ENV) $(if $(filter --keep,$(ARGS)),$(INSTALLED)-kubectl) ## Run the operator with simulated machines (ARGS=--keep leaves it running)
+demo: $(PROJECT_ENV) $(if $(filter --keep,$(ARGS)),cli) ## Run the operator with simulated machines (ARGS=--keep leaves it running)
 	@$(BIN)/homelab-autoscaler demo $(ARGS)
 
 .PHONY: cli

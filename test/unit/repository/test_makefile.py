@@ -21,7 +21,7 @@ def run(*command):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("arguments", "locks"),
-    [(["demo"], {"demo"}), (["demo", "ARGS=--reclaim --keep"], {"demo", "kubectl"}), (["docs"], {"docs"})],
+    [(["demo"], {"demo"}), (["demo", "ARGS=--reclaim --keep"], {"demo", "runtime", "kubectl"}), (["docs"], {"docs"})],
     ids=["demo", "demo-keep", "docs"],
 )
 def test_target_installs_only_its_own_lock_files(arguments, locks, tmp_path):
