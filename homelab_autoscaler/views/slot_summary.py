@@ -6,7 +6,7 @@ object that does not exist from one whose kind was not read.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from homelab_api import names
@@ -25,6 +25,7 @@ from homelab_autoscaler.claim.sources import (
     source_of,
 )
 from homelab_autoscaler.claim.wording import describe_state, is_failure
+from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.status.conditions import STILL_REQUESTED
 from homelab_autoscaler.phase import unusable_reason
@@ -45,6 +46,7 @@ from homelab_autoscaler.views.maintenance import maintenance_report
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.views.models import IdleReport, MaintenanceReport
     from homelab_autoscaler.views.snapshot import PoolSnapshot
 
@@ -183,7 +185,7 @@ def _describe_power(machine: MachineObjects, settings: Settings) -> str:
         return wording.KnownPower.UNKNOWN
     if machine.slot.status.claim and not machine.has_read(NodeClaim):
         return wording.power_from_node(machine.node, powered_off=False)
-    return wording.power_from_snapshot(wording.with_reported_heartbeat(machine.slot_snapshot(settings)))
+    return wording.power_from_snapshot(with_reported_heartbeat(machine.slot_snapshot(settings)))
 
 
 def _status_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:  # noqa: PLR0911 - one per status
@@ -285,3 +287,13 @@ def _format_pod_count(count: int | None) -> str:
     if count is None:
         return ""
     return ", 1 pod" if count == 1 else f", {count} pods"
+
+
+def with_reported_heartbeat(snapshot: SlotSnapshot) -> SlotSnapshot:
+    """Take the heartbeat from the slot's status, so that views agree whether or not they can read the kubelet's Lease.
+
+    Only a live heartbeat is taken. An outdated status must not make a running machine look off.
+    """
+    observed = find_condition(snapshot.slot.status.conditions, SlotCondition.OBSERVED)
+    is_alive = snapshot.node and observed and observed.reason == wording.POWER_REASONS[wording.KnownPower.NOT_READY]
+    return replace(snapshot, heartbeat=Heartbeat.ALIVE if is_alive else Heartbeat.UNKNOWN)

@@ -8,11 +8,10 @@ machine is called off only after a successful shutdown Job.
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import find_condition, sanitize_message
+from homelab_api.conditions import sanitize_message
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, SlotCondition
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 
@@ -94,16 +93,6 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
     if has_stale_status or stopped_without_status:
         return KnownPower.OFF if _is_known_off(snapshot) else KnownPower.NO_HEARTBEAT
     return from_node
-
-
-def with_reported_heartbeat(snapshot: SlotSnapshot) -> SlotSnapshot:
-    """Take the heartbeat from the slot's status, so that views agree whether or not they can read the kubelet's Lease.
-
-    Only a live heartbeat is taken. An outdated status must not make a running machine look off.
-    """
-    observed = find_condition(snapshot.slot.status.conditions, SlotCondition.OBSERVED)
-    is_alive = snapshot.node and observed and observed.reason == POWER_REASONS[KnownPower.NOT_READY]
-    return replace(snapshot, heartbeat=Heartbeat.ALIVE if is_alive else Heartbeat.UNKNOWN)
 
 
 def describe_power(snapshot: SlotSnapshot) -> str:

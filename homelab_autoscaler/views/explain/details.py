@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import matching_rule, next_event
 from homelab_autoscaler.slot.job_identity import job_type
 from homelab_autoscaler.views.models import Line
+from homelab_autoscaler.views.slot_summary import with_reported_heartbeat
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
@@ -39,7 +40,7 @@ def detail_lines(snapshot: SlotSnapshot, settings: Settings, schedule_text: str)
     if lock is not None:
         expires_at = lock.expires_at(snapshot.now, settings.lock_timeout, settings.lock_hold_limit)
         lock_text = f"{lock.describe()}, expires at {format_time(expires_at)}"
-    shown = wording.with_reported_heartbeat(snapshot)
+    shown = with_reported_heartbeat(snapshot)
     lines = [
         Line("Pool", snapshot.slot.group or "none"),
         Line("Node", snapshot.node_name),

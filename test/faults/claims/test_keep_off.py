@@ -228,5 +228,5 @@ def test_pending_pod_gets_one_event_for_each_change_of_its_blocker(cluster):
     cluster.apply_schedule(killSwitch=False)
     expect("frozen")
     cluster.ups.report(LOW_BATTERY)
-    expect("UPS")
+    expect("power cut")
     assert cluster.commands() == []

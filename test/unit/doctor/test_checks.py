@@ -282,7 +282,7 @@ CASES = {
     ),
     "adopted machine": (
         lambda _: {"claims": (NodeClaim.from_json(CLAIM | {"status": {"readyAt": timestamp(-10)}}),)},
-        (DoctorCheck.BOOT_TIME, SKIP, "No recent boot"),
+        (DoctorCheck.BOOT_TIME, SKIP, "No current claim"),
     ),
     "probe failed": (
         lambda _: probed(ProbeOutcome.FAILED, "wrong password"),

@@ -71,7 +71,7 @@ def review(make, body, old=None, *, others=(), slot=True, subresource=""):
             '"2026-02-30"',
             "use YYYY-MM-DD",
         ),
-        ({**SLOT_SPEC, "nodeDrainTimeout": "25h"}, "spec.nodeDrainTimeout", '"25h"', "up to 24h"),
+        ({**SLOT_SPEC, "nodeDrainTimeout": "25h"}, "spec.nodeDrainTimeout", '"25h"', "at most 24h"),
         ({**SLOT_SPEC, "killIfCommands": ["comm:a-name-of-20-letters"]}, "spec.killIfCommands[0]", "a-name", "argv:"),
         ({**CLUSTER_API_SPEC, "clusterName": "home."}, "spec.clusterName", '"home."', "a letter or digit at each end"),
         (
