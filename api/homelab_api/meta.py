@@ -82,7 +82,7 @@ def parse_duration(text: str) -> timedelta:
 
 
 def format_duration(value: timedelta) -> str:
-    """Format a duration as Go does, for example `12m10s`, `1h0m0s`, `0s` or `1.5s`. Cluster API cannot read days."""
+    """Format a duration as Go does, for example `12m10s`, `1h0m0s`, `0s` or `1.5s`."""
     seconds = value.total_seconds()
     if seconds < 0:
         return "-" + format_duration(-value)

@@ -20,8 +20,9 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 _DROPPED_KEYS: Final = frozenset({"managedFields", "images", "kubectl.kubernetes.io/last-applied-configuration"})
-_COMMAND_FIELD: Final = re.compile(
-    r"\.(command|args|env\.value|headers\..*|httpHeaders\.value|body|expect|\w+Payload|(http\.\w+|httpGet)\.path)$"
+_QUOTABLE_FIELD: Final = re.compile(
+    r"\.(command|args|env\.value|headers\..*|httpHeaders\.value|body|expect|\w+Payload|(http\.\w+|httpGet)\.path"
+    r"|meters\.verified)$"
 )
 """Matches the path of a value that a message may also quote."""
 _OPAQUE_FIELD: Final = re.compile(r"\.(bootstrapSpec|infrastructureSpec)\.spec\.|\.terminated\.message$")
@@ -30,6 +31,7 @@ _SENSITIVE_ANNOTATIONS: Final = frozenset(
     {
         names.ANNOTATION_POWER_REQUEST,
         names.ANNOTATION_COMMAND_DIGEST,  # A digest lets an attacker test guesses of a password in the command.
+        names.ANNOTATION_POWER_TEST_PASSED,  # Also a digest, like the IDs of meters.
         names.ANNOTATION_UNSUSPEND_TOKEN,
         names.ANNOTATION_APPLIED_NODE_ANNOTATIONS,
     }
@@ -38,17 +40,18 @@ _SETTING_VARIABLES: Final = frozenset(ENV_PREFIX + name.upper() for name in Sett
 _MIN_QUOTED_LENGTH: Final = 6
 _TEXT_RULES: Final = (
     r"(\(exit code -?\d+\)[^:\n]{0,80}: )(?s:.+)",  # The operator quotes the log of a failed script.
-    r"(-----BEGIN )(?s:.+)",
-    r"(://)\S+(?=@)",
+    r"((?:exited with code -?\d+|returned no exit code) )\(.+",  # The SSH driver quotes a command's errors.
+    r"(-----BEGIN )(?s:.+)",  # A key.
+    r"(://)\S+(?=@)",  # The login in a URL.
     # The path of a webhook is its password. Provider IDs and the paths of Kubernetes are kept.
     r"(?<!homelab)(://[^\s/?#]*[/?#])(?!apis/|api/v1/(?:namespaces|nodes|pods)\b)\S+",
-    r"(\?)[\w.%-]+=\S+",
-    r"(^|[\s\"'=])[\w.-]+:(?!//)[^\s@]+(?=@(?!sha256:))",
+    r"(\?)[\w.%-]+=\S+",  # A query string.
+    r"(^|[\s\"'=])[\w.-]+:(?!//)[^\s@]+(?=@(?!sha256:))",  # user:password@host
     (
         r"(?i)((?:pass(?:word|wd|phrase)|secret|token|api.?key|community|secureon|authorization|cookie|notify.url)"
         r"[\\\"']*[:=] ?).+"
     ),
-    r"\b(Bearer |Basic |eyJ)[\w+/=.-]{8,}",
+    r"\b(Bearer |Basic |eyJ)[\w+/=.-]{8,}",  # An Authorization header or a JWT.
 )
 """Each pattern keeps its first group and masks the rest of the match."""
 
@@ -66,7 +69,7 @@ class ReportRedactor:
 
     def __init__(self) -> None:
         self._masked: set[str] = set()
-        self._identifiers: set[str] = set()
+        self._identifiers: set[str] = set()  # These stay readable even if a command has them as an argument.
 
     def mask_fields(self, value: Any, path: str = "") -> Any:
         """Return JSON with masks in the fields that can hold credentials. `path` is its place in an object."""
@@ -76,7 +79,7 @@ class ReportRedactor:
             return self._mask_mapping(value, path)
         if path.endswith((".name", ".uid", ".kubernetesNodeName")) and not _OPAQUE_FIELD.search(path):
             self._identifiers.add(str(value))
-        if _COMMAND_FIELD.search(path):
+        if _QUOTABLE_FIELD.search(path):
             text = str(value)
             forms = (text, text.partition("?")[0], json.dumps(text)[1:-1])
             # Masking an ordinary word such as "shutdown" in every message would make the report useless.

@@ -30,7 +30,6 @@ NOTICE: Final = (
     "Secrets, commands and the output of your scripts are left out. Names and addresses are included. "
     "Read the file before you share it."
 )
-_OPERATOR_SELECTOR: Final = f"app.kubernetes.io/name in ({MANAGER},{MANAGER}-home-assistant)"
 _LOG_QUERY: Final = {"tailLines": 2000, "limitBytes": 2_000_000}
 _MAX_EVENTS: Final = 1000
 _MAX_JOB_LOGS: Final = 20
@@ -64,6 +63,8 @@ class Report:
 
         def add(kind: type[KubeObject], namespaces: Sequence[str], selector: str | None = None) -> list[JsonObject]:
             objects = reader.list_objects(kind, namespaces, selector)
+            if kind in {Deployment, Pod} and selector is None:  # Helm values can change the operator's labels.
+                objects = [obj for obj in objects if any(map(is_own_container, _containers(obj)))]
             self._objects.setdefault(kind.resource.group_resource, []).extend(objects)
             return objects
 
@@ -74,10 +75,10 @@ class Report:
             add(kind, target.namespaces)
         add(CoreNode, [""])
         add(Lease, [*operator, names.NODE_LEASE_NAMESPACE])
-        for deployment in add(Deployment, operator, _OPERATOR_SELECTOR):
-            self._versions += [f"Image {entry['image']}" for entry in _containers(deployment["spec"]["template"])]
+        for deployment in add(Deployment, operator):
+            self._versions += [f"Image {entry['image']}" for entry in _containers(deployment)]
         add(Job, target.namespaces, names.LABEL_NODE)
-        operator_pods, job_pods = add(Pod, operator, _OPERATOR_SELECTOR), add(Pod, target.namespaces, names.LABEL_NODE)
+        operator_pods, job_pods = add(Pod, operator), add(Pod, target.namespaces, names.LABEL_NODE)
 
         # Events about Nodes are in "default". Other applications can share these namespaces.
         events = reader.list_objects(CoreEvent, sorted({*target.namespaces, *operator, "default"}))
@@ -165,8 +166,9 @@ class _Reader:
         return logs
 
 
-def _containers(pod: JsonObject) -> list[JsonObject]:
-    return [*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"]]
+def _containers(pod_or_deployment: JsonObject) -> list[JsonObject]:
+    spec = pod_or_deployment["spec"].get("template", pod_or_deployment)["spec"]
+    return [*spec.get("initContainers", ()), *spec["containers"]]
 
 
 def _format_event(event: JsonObject) -> str:

@@ -106,7 +106,7 @@ def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError
     ):
         if _parse_duration(text) is None:
             fix = "use at most 24h, such as 90s or 1h30m. Until then, 5m is used"
-            errors.append(FieldError(field, text, fix, Blocks.NOTHING, "is not a duration"))
+            errors.append(FieldError(field, text, fix, Blocks.NOTHING, "is not a valid timeout"))
     return errors + validate_machine_fields(spec, name)
 
 

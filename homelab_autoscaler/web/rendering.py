@@ -21,6 +21,7 @@ from homelab_autoscaler.claim.wording import describe_reason, describe_state
 from homelab_autoscaler.lifecycle.power_status.wording import KnownPower
 from homelab_autoscaler.views.history import DAY
 from homelab_autoscaler.views.text import sentence
+from homelab_autoscaler.views.times import format_time_span
 from homelab_autoscaler.web.messages import format_utc, message_html, time_element
 from homelab_autoscaler.web.urls import DASHBOARD, SIGN_OUT
 
@@ -166,9 +167,7 @@ def _describe_timeline(spans: Iterable[Span], now: datetime) -> str:
     for span in spans:
         seconds = max(0, ((span.end or now) - span.start).total_seconds())
         minutes_by_status[span.status] = minutes_by_status.get(span.status, 0) + seconds / 60
-    descriptions = [f"{status} {_format_minutes(minutes)}" for status, minutes in minutes_by_status.items()]
+    descriptions = [
+        f"{status} {format_time_span(timedelta(minutes=minutes))}" for status, minutes in minutes_by_status.items()
+    ]
     return ", ".join(descriptions) or "no history"
-
-
-def _format_minutes(minutes: float) -> str:
-    return f"{minutes / 60:.1f} h" if minutes >= 60 else f"{minutes:.0f} min"

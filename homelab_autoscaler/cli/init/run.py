@@ -124,7 +124,7 @@ class Init:
             self._check_selection(node_names)
         else:
             node_names = self._select_nodes()
-        for name in sorted(self._options.watts.keys() - {"", *node_names}):
+        if name := min(self._options.watts.keys() - {"", *node_names}, default=None):
             raise UsageError(f'--watts: "{name}" is not a selected node. Use one of {", ".join(node_names)}.')
         new_nodes = [name for name in node_names if name not in self._slots]
         file = self._options.file

@@ -48,6 +48,7 @@ def plant(api, namespace):
         "kubectl.kubernetes.io/last-applied-configuration": json.dumps(SCRIPT),
         "example.com/login": "planted",
         names.ANNOTATION_POWER_REQUEST: json.dumps(REQUEST),
+        names.ANNOTATION_POWER_TEST_PASSED: "planted",
         **RememberedNode(annotations={"example.com/key": "planted"}).to_annotation(),
     }
     metadata = {"annotations": annotations, "labels": {names.LABEL_NODE: "mini-1"}}
@@ -59,6 +60,8 @@ def plant(api, namespace):
         "shutdown": {"ssh": ssh | {"command": "echo planted | sudo -S poweroff"}},
     }
     create_custom(Node, "mini-2", {"kubernetesNodeName": "mini-2", "power": power})
+    slot_path = f"/apis/{Node.resource.api_version}/namespaces/{namespace}/nodes/mini-2"
+    api.patch(f"{slot_path}/status", {"status": {"meters": {"verified": ["planted"]}}})
     templates = {
         f"{part}Spec": {"apiVersion": f"{part}.cluster.x-k8s.io/v1beta1", "kind": "A", "spec": {"files": ["planted"]}}
         for part in ("bootstrap", "infrastructure")
@@ -81,7 +84,7 @@ def plant(api, namespace):
         "env": [{"name": "NOTIFY_URL", "value": "planted"}, {"name": "HOMELAB_AUTOSCALER_JOB_TIMEOUT", "value": "77m"}],
     }
     driver, script = {"name": "power", "image": "a", "command": list(COMMAND)}, {"name": "power", **SCRIPT}
-    operator = {"labels": {"app.kubernetes.io/name": "homelab-autoscaler"}}
+    operator = {"labels": {"app.kubernetes.io/name": "renamed"}}
     for name, meta, container in (
         ("operator", operator, manager),
         ("driver", metadata, driver),
@@ -181,6 +184,7 @@ def test_report_does_not_quote_an_invalid_kubeconfig(tmp_path, write_report):
         "{'Authorization': 'Token planted'}",
         "Bearer planted123",
         "community=planted",
+        "the command on pc exited with code 1 (sh: planted: not found)",
         'exec: "tool -P planted": not found',
         "Error (exit code 1) in container before: first line\nplanted",
     ],

@@ -80,13 +80,11 @@ class SandboxEndpoints:
         kubeconfig: The path of the kubeconfig.
         server: The URL of the API server.
         bmc: The URL of the simulated BMC, which receives the power commands.
-        writes: The path of the API server's write log, in JSON lines.
     """
 
     kubeconfig: str
     server: str
     bmc: str
-    writes: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,9 +207,7 @@ class Scenario(ABC):
         )
         self._wait(endpoints_file.exists, "the control plane did not start", START_TIMEOUT)
         published = json.loads(endpoints_file.read_text(encoding="utf-8"))
-        endpoints = SandboxEndpoints(
-            published["kubeconfig"], published["server"], published["bmc"], published["writes"]
-        )
+        endpoints = SandboxEndpoints(published["kubeconfig"], published["server"], published["bmc"])
         self._screen.info(f"To use kubectl in another terminal: export KUBECONFIG={endpoints.kubeconfig}")
         return endpoints
 
