@@ -299,7 +299,7 @@ def test_dry_run_predicts_shedding(cluster):
     cluster.kill_operator()
     cluster.ups.report(LOW_BATTERY)
     (prediction,) = predict(cluster)
-    assert "shed because of a power cut" in str(prediction)
+    assert "powered off in a power cut" in str(prediction)
     assert "power off" in str(prediction)
 
 
