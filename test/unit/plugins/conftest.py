@@ -16,7 +16,7 @@ def run_pytest(tmp_path):
 
     def run(plugin, files, *arguments):
         for name, text in {"pytest.ini": "", **files}.items():
-            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / name).write_text(text)
         command = [sys.executable, "-m", "pytest", "-p", plugin, "--strict-markers", "-rp", *arguments]
         return subprocess.run(

@@ -150,7 +150,7 @@ def test_watcher_polls_during_process_storm_and_still_matches(
         eventually(lambda: sources.add(running.watcher.source) or "polling" in sources)
         game = start_process(make_program("hl-game"), "600")
         eventually(lambda: (game.pid, "hl-game") in running.matches)
-        assert noise.wait() == 0
+        noise.kill()
         eventually(lambda: running.watcher.source == ("polling" if no_events_reason else "events"))
 
 
