@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 from memory_store import MemoryStore
@@ -253,7 +254,8 @@ class AutoscalerEnv:
 
 @pytest.fixture
 def clock():
-    return FakeClock()
+    # The provider issues certificates at this time, and the TLS handshake checks them against the system clock.
+    return FakeClock(datetime.now(UTC).replace(microsecond=0))
 
 
 @pytest.fixture
