@@ -15,6 +15,7 @@ from pathlib import Path
 from types import FunctionType
 
 import atheris
+import failure_log
 import structlog
 from fuzz_operator import ROOT
 from fuzz_table import COMMON_WORDS, TARGETS
@@ -126,6 +127,8 @@ def run_in_child(target: Target, seconds: int | None) -> bool:
     inputs, edges = ([0, *re.findall(pattern, text)][-1] for pattern in (r"executed_units: (\d+)", r" cov: (\d+)"))
     result = "ok" if status == 0 else "FAILED\n" + text[-5000:]
     print(f"{target.name:<22}{inputs:>9}{edges:>7}{usage.ru_utime + usage.ru_stime:>8.1f}  {result}", flush=True)
+    if status != 0:
+        failure_log.record("fuzz", f"{target.name} {result}")
     return status == 0
 
 

@@ -12,7 +12,8 @@ SUPPORT = Path(__file__).parents[2] / "support"
 def run_pytest(tmp_path):
     """Return a function that writes a small project and runs pytest in it with only the given plugin."""
     environment = os.environ | {"PYTHONPATH": str(SUPPORT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    environment.pop("PYTEST_ADDOPTS", None)
+    for name in ("PYTEST_ADDOPTS", "PYTEST_XDIST_WORKER"):
+        environment.pop(name, None)
 
     def run(plugin, files, *arguments):
         for name, text in {"pytest.ini": "", **files}.items():

@@ -15,6 +15,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import failure_log
 from virtual.forking import ForkingRunner
 from virtual.runner import VirtualRunner
 
@@ -102,30 +103,43 @@ def _report(text: object) -> None:
     sys.stdout.flush()
 
 
+def _report_failure(text: str) -> None:
+    failure_log.record("faults", text)
+    _report(text)
+
+
+def _run_clean_part(pool: ProcessPoolExecutor, names: Sequence[str]) -> CleanRuns:
+    """Run the scenarios without faults, report the failures, and return the runs that passed."""
+    passed = {}
+    for name, task in [(name, pool.submit(run_clean, name)) for name in names]:
+        error = task.exception()
+        if problems := [f"the run raised {error!r}"] if error else task.result().problems:
+            command = plans.faults_command(f"--scenario {name} --part kills")
+            _report_failure("\n  ".join([f"FAILED {name} without faults", *problems, f"Reproduce with: {command}"]))
+        else:
+            passed[name] = task.result()
+    return passed
+
+
 def _run_campaign(pool: ProcessPoolExecutor, names: Sequence[str], parts: Sequence[str], plan_id: str) -> int:
-    clean = dict(zip(names, pool.map(run_clean, names), strict=True))
-    broken = {name: run for name, run in clean.items() if run.problems}
-    for name, run in broken.items():
-        command = plans.faults_command(f"--scenario {name} --part kills")
-        _report("\n  ".join([f"FAILED {name} without faults", *run.problems, f"Reproduce with: {command}"]))
-        del clean[name]
-    _report(f"{'clean runs':<12}{len(names):>6} runs{len(broken):>5} failed")
+    clean = _run_clean_part(pool, names)
+    failed = sum(name not in clean for name in names)
+    _report(f"{'clean runs':<12}{len(names):>6} runs{failed:>5} failed")
     selection = {part: PARTS[part](clean) for part in parts}
-    if plan_id and not broken:
+    if plan_id and not failed:
         candidates = [*plans.matrix(clean), *plans.shuffled(clean), *plans.real_time(clean)]
         selection = {plan_id: [plan for plan in candidates if plan.id == plan_id]}
         if not selection[plan_id]:
             sys.exit(
                 f"--plan {plan_id} is not a plan of {', '.join(names)}. Use the commit and FAULTS_SEED that failed."
             )
-    failed = len(broken)
     for part, selected in selection.items():
         started, failed_before, missed = time.monotonic(), failed, 0
         for result in _run_part(pool, selected, clean):
             missed += result.missed_fault
             if result.problems:
                 failed += 1
-                _report(result)
+                _report_failure(str(result))
         counts = f"{len(selected):>6} runs{failed - failed_before:>5} failed{missed:>5} did not reach their write"
         _report(f"{part:<12}{counts}{time.monotonic() - started:>7.0f} s")
     return 1 if failed else 0
