@@ -109,7 +109,6 @@ def test_ollama_machine_is_on_until_the_deployment_is_scaled_to_zero(cluster):
     assert ledger(cluster) == {"ollama-1": ["off", "on", "off"]}
 
 
-@pytest.mark.exhaustive
 def test_one_runner_wakes_one_machine_and_three_builds_wake_both(cluster):
     apply_pool(cluster, "ci-runners")
     wait_for_power(cluster, "off", "ci-1", "ci-2")
@@ -127,7 +126,6 @@ def test_one_runner_wakes_one_machine_and_three_builds_wake_both(cluster):
     assert ledger(cluster) == {"ci-1": ["off", "on", "off"], "ci-2": ["off", "on", "off"]}
 
 
-@pytest.mark.exhaustive
 def test_backup_that_outlasts_the_idle_timeout_finishes_before_the_power_off(cluster):
     apply_pool(cluster, "backup")
     *storage, cron_job = read("backup/backup.yaml")
@@ -141,7 +139,6 @@ def test_backup_that_outlasts_the_idle_timeout_finishes_before_the_power_off(clu
     assert ledger(cluster) == {"backup-1": ["off", "on", "off"]}
 
 
-@pytest.mark.exhaustive
 def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_it(cluster):
     cluster.create_namespace(names.AGENT_NAMESPACE)
     apply_pool(cluster, "gaming-pc")
@@ -164,7 +161,6 @@ def test_gaming_pc_wakes_for_a_job_and_is_never_powered_off_while_its_owner_has_
     assert ledger(cluster) == {"gaming-pc": ["off", "on", "off"]}
 
 
-@pytest.mark.exhaustive
 def test_power_cut_powers_storage_off_last_and_on_first(cluster):
     apply_pool(cluster, "power-cut")
 

@@ -88,7 +88,6 @@ def is_cordon(method, target, body):
     return method == "PATCH" and target.startswith("/api/v1/nodes/") and b'"unschedulable":true' in body
 
 
-@pytest.mark.exhaustive
 @pytest.mark.requirement("IDLE-1", "IDLE-3")
 def test_machine_powers_off_after_its_last_pod_without_periodic_writes(cluster):
     claim = boot(cluster, "m")

@@ -257,7 +257,7 @@ def turn_field_off(cluster):
     [
         (reclaim, "reclaimed"),
         (freeze, "frozen"),
-        (cut_power, "UPS"),
+        (cut_power, "power cut"),
         (kill_switch, "kill switch"),
         (keep_off, "kept off"),
         (turn_field_off, "wakeForRollouts"),

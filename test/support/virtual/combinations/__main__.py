@@ -8,6 +8,8 @@ import argparse
 import sys
 from collections import defaultdict
 
+import failure_log
+
 from virtual.combinations.run import run_seed
 
 
@@ -24,7 +26,9 @@ def main() -> int:
         if arguments.count == 1:
             print(result.timeline)
         elif result.violations:
-            print(*(f"seed {seed}: {line.splitlines()[0]}" for line in result.violations), sep="\n", flush=True)
+            failure = "\n".join(f"seed {seed}: {line.splitlines()[0]}" for line in result.violations)
+            failure_log.record("combinations", failure)
+            print(failure, flush=True)
         for guarantee in result.guarantees:
             seeds_by_guarantee[guarantee].append(seed)
     for guarantee, seeds in sorted(seeds_by_guarantee.items()):

@@ -1,0 +1,125 @@
+"""Takes each claim source through one power cycle.
+
+Each scenario requests the machine, yields until the claim is ready, and then ends the request unless it expires.
+"""
+
+from contextlib import contextmanager
+
+import pytest
+from virtual.autoscaler import VirtualAutoscaler
+from virtual.cluster import NAMESPACE
+from virtual.daemon_sets import DaemonSet
+from virtual.pending_pods import CAPACITY, create_pending_pod
+
+from homelab_api.core import Pod
+from homelab_api.v2alpha1 import Call, NodeClaim
+from homelab_autoscaler.claim.sources import SOURCES
+from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions
+
+pytestmark = pytest.mark.faults
+
+
+def create_pool(cluster, *, on=False, **spec):
+    cluster.apply_group(template={"capacity": CAPACITY}, **spec)
+    cluster.add_machine(on=on, boot_seconds=5)
+
+
+def ready_calls(cluster):
+    return [claim.spec.request.call for claim in cluster.claims() if claim.wants_machine and claim.phase == "ready"]
+
+
+def wait_until_off(cluster):
+    cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims(), within=400, step=5)
+
+
+@contextmanager
+def manual(cluster):
+    create_pool(cluster)
+    cluster.create_manual_claim("mine")
+    yield
+    cluster.client.delete(NodeClaim, "mine", NAMESPACE)
+
+
+@contextmanager
+def adoption(cluster):
+    create_pool(cluster, on=True, adoptRunningMachines=True)
+    yield
+    cluster.client.delete(NodeClaim, cluster.claims()[0].name, NAMESPACE)
+
+
+@contextmanager
+def power_button(cluster):
+    create_pool(cluster, manualPowerOn={"keepFor": "2m"})
+    cluster.run(10)
+    cluster.press_power_button()
+    yield
+
+
+@contextmanager
+def schedule(cluster):
+    create_pool(cluster)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "09:03"}]})
+    yield
+
+
+@contextmanager
+def wake_on_demand(cluster):
+    create_pool(cluster, wakeOnDemand={"idleTimeout": "1m"})
+    create_pending_pod(cluster.client, "work")
+    yield
+    assert cluster.get(Pod, "work").status.phase == "Running"
+    cluster.client.delete(Pod, "work", NAMESPACE)
+
+
+@contextmanager
+def cluster_autoscaler(cluster):
+    create_pool(cluster)
+    times = AutoscalerDurations(scale_down_unneeded_time=30, scale_down_delay_after_add=0)
+    autoscaler = VirtualAutoscaler(cluster, AutoscalerOptions(times=times))
+    create_pending_pod(cluster.client, "work")
+    autoscaler.until("the pod runs", lambda: cluster.get(Pod, "work").status.phase == "Running")
+    yield
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    autoscaler.until("the scale-down", lambda: not ready_calls(cluster))
+
+
+@contextmanager
+def maintenance(cluster):
+    create_pool(cluster, maintenance={"afterOff": "3m", "duration": "1m"})
+    yield
+
+
+@contextmanager
+def rollout(cluster):
+    agent = DaemonSet(cluster)
+    create_pool(cluster, on=True, nodeObjects="Keep", wakeForRollouts=True)
+    wait_until_off(cluster)
+    cluster.run(60)
+    agent.set_image("v2")
+    yield
+    assert agent.is_rolled_out()
+
+
+SCENARIOS = {
+    Call.MANUAL: (manual, ["on", "off"]),
+    Call.ADOPT: (adoption, ["off"]),
+    Call.MANUAL_POWER_ON: (power_button, ["on", "off"]),
+    Call.SCHEDULE: (schedule, ["on", "off"]),
+    Call.WAKE_ON_DEMAND: (wake_on_demand, ["on", "off"]),
+    Call.INCREASE_SIZE: (cluster_autoscaler, ["on", "off"]),
+    Call.MAINTENANCE: (maintenance, ["on", "off"]),
+    Call.ROLLOUT: (rollout, ["off", "on", "off"]),
+}
+"""The scenario of each source, and the power commands that the machine must receive."""
+
+
+@pytest.mark.parametrize("call", sorted(SOURCES.keys() - {Call.DELETE_NODES, Call.DECREASE_TARGET_SIZE}))
+def test_machine_is_on_while_the_source_requests_it_and_then_powers_off(cluster, call):
+    scenario, commands = SCENARIOS[call]
+    with scenario(cluster):
+        cluster.until("the claim is ready", lambda: ready_calls(cluster) == [call], within=300, step=5)
+        cluster.run(15)
+        assert (cluster.power(), ready_calls(cluster)) == ("up", [call])
+    wait_until_off(cluster)
+    cluster.run(30)
+    assert cluster.commands() == commands
