@@ -29,7 +29,7 @@ def intent_table(
     schedule_states: ScheduleStateCache,
     demand_intent: Callable[[IntentInput], Intent] = demand_intent_from_status,
     is_autoscaler_connected: Callable[[], bool] = lambda: False,
-    predicted_rollouts: Mapping[str, RolloutRecord] = MappingProxyType({}),
+    planned_rollouts: Mapping[str, RolloutRecord] = MappingProxyType({}),
 ) -> tuple[IntentRow, ...]:
     """Return the rows in order of precedence. The defaults are for `explain`, which runs outside the operator."""
     return (
@@ -37,7 +37,7 @@ def intent_table(
         IntentRow(orphaned_claim_intent),
         IntentRow(partial(_autoscaler_successor, is_autoscaler_connected), has_controller=True),
         IntentRow(demand_intent, has_controller=True),
-        IntentRow(partial(rollout_intent, predicted_rollouts)),
+        IntentRow(partial(rollout_intent, planned_rollouts)),
         IntentRow(partial(maintenance_intent, is_autoscaler_connected), has_controller=True),
     )
 

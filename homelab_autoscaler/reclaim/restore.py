@@ -48,7 +48,7 @@ def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
         client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
 
 
-def return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta) -> dict[str, str]:
+def _return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta) -> dict[str, str]:
     """Return the annotations that the slot still needs for a return that started at `since`.
 
     There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim. Only a
@@ -83,7 +83,7 @@ class Restorer:
         Raises:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
-        if annotations := return_annotations(snapshot, since, self._grace):
+        if annotations := _return_annotations(snapshot, since, self._grace):
             patch_metadata(self._client, snapshot.slot, {"annotations": annotations})
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.

@@ -14,9 +14,9 @@ import structlog
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeClaim, Reason, SlotCondition
+from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.attempts import next_attempt
-from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_expired, is_past_deadline
+from homelab_autoscaler.claim.deadlines import cordon_extension_end, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.claim.validation import invalid_claim_fields
@@ -84,7 +84,7 @@ class Failure(NamedTuple):
 
 def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Run the checks for an active claim in order of precedence. Return when to requeue, or None."""
-    failure = _find_immediate_failure(deps, snapshot, claim)
+    failure = find_immediate_failure(deps, snapshot, claim)
     if failure is not None:
         deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
@@ -239,7 +239,7 @@ def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: date
     return now
 
 
-def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
+def find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
     """Return the reason and message if the claim must fail now, or None.
 
     The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid spec.
@@ -275,20 +275,10 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
-    return deps.claim_status.set_attempt(claim, attempt_number(deps.settings, slot, claim, snapshot.now))
-
-
-def attempt_number(settings: Settings, slot: Node, claim: NodeClaim, now: datetime) -> int:
-    """Return the attempt number that a new claim gets."""
-    return next_attempt(slot.status.last_claim, claim.spec.request.call, now, settings, is_successor=claim.is_successor)
-
-
-def find_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
-    """Return why `reconcile_active` would fail the claim now, apart from its heartbeat. This writes nothing."""
-    failure = _find_immediate_failure(deps, snapshot, claim)
-    if failure is None and claim.is_starting_up and not is_expired(claim, snapshot.now):
-        return _find_exceeded_startup_limit(deps, snapshot, claim)
-    return failure
+    attempt = next_attempt(
+        slot.status.last_claim, claim.spec.request.call, snapshot.now, deps.settings, is_successor=claim.is_successor
+    )
+    return deps.claim_status.set_attempt(claim, attempt)
 
 
 def _find_exceeded_startup_limit(

@@ -41,18 +41,18 @@ class RolloutReconciler:
     """Keeps the `RolloutRecord` of each slot with a kept Node up to date, and reports the rollouts that wait.
 
     Args:
-        predicted: In a dry run, this gets the records by slot UID instead.
+        planned: In a dry run, this gets the records by slot UID instead.
     """
 
     def __init__(
         self,
         deps: ControllerDependencies,
         workloads: Workloads,
-        predicted: dict[str, RolloutRecord],
+        planned: dict[str, RolloutRecord],
         enqueue_slot: Callable[[Request], None],
     ) -> None:
         self._deps, self._workloads = deps, workloads
-        self._predicted, self._enqueue_slot = predicted, enqueue_slot
+        self._planned, self._enqueue_slot = planned, enqueue_slot
         self._throttle = PlanThrottle(deps.clock, deps.settings)
         self._reported: set[tuple[str, str]] = set()
 
@@ -102,8 +102,8 @@ class RolloutReconciler:
         """Write or remove the record. Return the delay of a retry, if any, so that other slots do not wait."""
         deps = self._deps
         if deps.options.dry_run:
-            old, new = self._predicted.get(slot.uid, RolloutRecord()), record or RolloutRecord()
-            self._predicted[slot.uid] = new
+            old, new = self._planned.get(slot.uid, RolloutRecord()), record or RolloutRecord()
+            self._planned[slot.uid] = new
             if old.active.keys() != new.active.keys():
                 self._enqueue_slot(Request(slot.namespace, slot.name))
         elif changes := RolloutRecord.changes(slot, record):
@@ -140,7 +140,7 @@ def setup(
     manager: Manager,
     deps: ControllerDependencies,
     workloads: Workloads,
-    predicted: dict[str, RolloutRecord],
+    planned: dict[str, RolloutRecord],
     enqueue_slot: Callable[[Request], None],
 ) -> None:
     """Register the rollout controller. It reconciles nothing until a slot keeps its Node."""
@@ -156,7 +156,7 @@ def setup(
         if workloads.is_used_by(_NAME) and (is_on_machine or obj is None or isinstance(obj, DaemonSetSummary)):
             controller.enqueue(_REQUEST)
 
-    reconciler = RolloutReconciler(deps, workloads, predicted, enqueue_slot)
+    reconciler = RolloutReconciler(deps, workloads, planned, enqueue_slot)
     builder = ControllerBuilder(manager, _NAME).watches(CoreNode, requests, in_informer_thread=True)
     for kind in (Group, Node, NodeClaim):
         predicate = pool_changed if kind is Group else None

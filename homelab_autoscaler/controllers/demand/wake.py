@@ -110,7 +110,7 @@ class WakeReconciler:
         if not self._is_in_use():
             self._workloads.stop(_NAME)
             self._kinds = set()
-            self._predict(WakePlan())
+            self._share_plan(WakePlan())
             self._write_status(None, None)
             return Result()
         self._workloads.start(_NAME, with_devices=True)
@@ -123,7 +123,7 @@ class WakeReconciler:
         planner = WakePlanner(view, deps.options.wake_trigger, deps.settings, deps.clock.now(), self._room_waits)
         plan, self._room_waits = planner.plan(), planner.room_waits
         if deps.options.dry_run:
-            self._predict(plan)
+            self._share_plan(plan)
         else:
             self._store_records(view, planner.records)
             for claim in plan.cancels:
@@ -230,7 +230,7 @@ class WakeReconciler:
             message = f"no machine can be woken for this pod: {reason}"
             yield _PodEvent(pod, events.NO_MACHINE_TO_WAKE, plan.blockers[pod.key], message)
 
-    def _predict(self, plan: WakePlan) -> None:
+    def _share_plan(self, plan: WakePlan) -> None:
         """Let the slot controller report the claims that a real run would create."""
         old, new = self._intent.planned, {key_of(wake.slot): wake.request for wake in plan.wakes}
         self._intent.planned = new

@@ -248,7 +248,7 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(ScheduledMachine, mappers.slot_of_schedule, namespace=deps.options.schedule_namespace)
-        # A dry run also predicts the order of maintenance wakes, which depends on which other machines are on.
+        # A dry run reports the next maintenance wake, which depends on which other machines are on.
         .watches(Group, mappers.slots_of_group, None if deps.options.dry_run else pool_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.denial_reporter.wrap(SlotReconciler(deps, monitor), "slot", slot_denial_key))

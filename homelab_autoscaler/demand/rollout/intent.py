@@ -30,11 +30,11 @@ _FINAL_REASONS: Final = STARTUP_FAILURES | {Reason.DELETED_BY_HAND, Reason.MACHI
 """If a claim ends for one of these reasons, the machine is not woken again for the same rollout."""
 
 
-def rollout_intent(predicted: Mapping[str, RolloutRecord], inputs: IntentInput) -> Intent:
-    """Request the machine for its active rollouts, or release it. `predicted` has a dry run's records by slot UID."""
+def rollout_intent(planned: Mapping[str, RolloutRecord], inputs: IntentInput) -> Intent:
+    """Request the machine for its active rollouts, or release it. `planned` has a dry run's records by slot UID."""
     snapshot, now = inputs.snapshot, inputs.snapshot.now
     slot, group, claim = snapshot.slot, snapshot.group, snapshot.owning_claim
-    record = predicted.get(slot.uid) or RolloutRecord.read(slot)
+    record = planned.get(slot.uid) or RolloutRecord.read(slot)
     if record and group and group.wakes_for_rollouts and slot.keeps_node(group):
         for entry in record.active.values():
             end = ends_at(entry, slot, snapshot.claims, snapshot.node)

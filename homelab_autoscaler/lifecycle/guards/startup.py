@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Final
 
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
@@ -10,6 +11,8 @@ from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.paused_timers import PausedTimers
+
+CLAIM_NOT_ADMITTED: Final = "ClaimNotAdmitted"
 
 
 def claim_expired(inputs: GuardInput) -> Blocked | None:
@@ -63,7 +66,7 @@ def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
     if claim is None or (0 < claim.status.attempt <= limit and not is_past_deadline(claim, inputs.snapshot.now)):
         return None
     message = f"waiting for the operator to check the attempt limit and deadline of claim {claim.name}"
-    return Blocked.without_condition("ClaimNotAdmitted", message, Effect.PAUSE)
+    return Blocked.without_condition(CLAIM_NOT_ADMITTED, message, Effect.PAUSE)
 
 
 def schedule_closed(inputs: GuardInput) -> Blocked | None:

@@ -86,7 +86,7 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
         raise RequeueError(None, conditions.node_deletion_pending(message))  # Wait for a watch event.
     if (
         node.metadata.finalizers
-        and is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, node)
+        and _is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, node)
         and _try_delete_node(deps, snapshot, node)
     ):
         message = f"node {node.name} from an earlier boot is being deleted: {describe_finalizers(node)}"
@@ -138,7 +138,7 @@ def delete_stale_node(ctx: TransitionContext) -> None:
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
     if (
         node is not None
-        and is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, node)
+        and _is_stale_node(deps.heartbeats, deps.node_deleter, snapshot, node)
         and _try_delete_node(deps, snapshot, node)
     ):
         message = f"the operator deleted node {node.name}, which was left over from an earlier boot"
@@ -247,7 +247,7 @@ def power_requested_message(job_name: str, slot_name: str) -> str:
     return f"started Job {job_name} to power on machine {slot_name}"
 
 
-def is_stale_node(
+def _is_stale_node(
     heartbeats: HeartbeatTracker, node_deleter: NodeDeleter, snapshot: SlotSnapshot, node: CoreNode
 ) -> bool:
     """Return whether the Node is left over from an earlier boot and the operator may delete it.

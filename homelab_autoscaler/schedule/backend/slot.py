@@ -175,7 +175,7 @@ class SlotBackend:
         if snapshot is None:
             return BackendResult()
         reclaim = snapshot.reclaim
-        status, return_at = plan_return(scheduled_machine, snapshot, window_requests_machine=window_requests_machine)
+        status, return_at = _plan_return(scheduled_machine, snapshot, window_requests_machine=window_requests_machine)
         if (
             reclaim is None
             or status is None
@@ -357,7 +357,7 @@ def _find_claim_blocker(inputs: IntentInput) -> BackendResult | None:
     return _failure_backoff(snapshot.slot, snapshot.now)
 
 
-def plan_return(
+def _plan_return(
     scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, *, window_requests_machine: bool
 ) -> tuple[ReclaimStatus | None, datetime | None]:
     """Return the schedule's `status.reclaim`, and the time of the automatic return or None if there is none.

@@ -73,17 +73,17 @@ def test_machine_is_on_until_the_time_that_the_source_names(cluster):
     assert job_commands(cluster) == ["on", "off"]
 
 
-def test_dry_run_predicts_the_claim_and_its_release(cluster):
+def test_dry_run_reports_the_claim_and_its_release(cluster):
     restart(cluster, dry_run=True)
     request_backup(cluster, 60)
     cluster.run(2)
-    assert "for Cluster Autoscaler, then power on machine m" in cluster.condition(cluster.slot(), "Waiting").message
+    assert "would claim machine m for Cluster Autoscaler" in cluster.condition(cluster.slot(), "Waiting").message
     assert cluster.claims() == []
     restart(cluster, dry_run=False)
     cluster.until("ready", lambda: ready_calls(cluster))
     restart(cluster, dry_run=True)
     cluster.run(60)
-    assert "(the backup has ended), then drain" in cluster.condition(cluster.slot(), "Waiting").message
+    assert "(the backup has ended) and may then power off" in cluster.condition(cluster.slot(), "Waiting").message
     assert ready_calls(cluster) == [BACKUP.call]
 
 

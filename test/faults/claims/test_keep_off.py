@@ -4,7 +4,6 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.dry_run import predict
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
@@ -116,13 +115,12 @@ def test_annotation_from_kubectl_powers_a_booting_machine_off(cluster, value):
     assert (cluster.power(), cluster.commands().count("on")) == ("off", 1)
 
 
-def test_drain_respects_pdb_and_dry_run_predicts_it(cluster):
+def test_drain_respects_pdb(cluster):
     add_machine(cluster, wakeOnDemand={})
     cluster.claim_and_wait_until_ready(call=Call.WAKE_ON_DEMAND)
     cluster.create_pod("database")
     cluster.create_pdb("database", {"app": "database"})
     keep_off(cluster)
-    assert "(the machine is kept off by alice until further notice), then" in str(predict(cluster))
     cluster.run(20)
     assert cluster.node().spec.unschedulable
     assert (cluster.commands(), cluster.get(Pod, "database").deleting) == (["on"], False)

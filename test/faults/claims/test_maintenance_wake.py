@@ -9,7 +9,7 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import NAMESPACE, START
-from virtual.dry_run import predict
+from virtual.dry_run import restart_and_read_dry_run
 from virtual.operator import pause_watch_events
 from virtual.queries import job_commands
 from virtual.ups import LOW_BATTERY, MAINS, UPS_SPEC
@@ -408,7 +408,7 @@ def test_dry_run_reports_only_the_first_wake_and_creates_no_claim(cluster):
     add_overdue(cluster, "b", days=30)
     cluster.run(5)
     message = cluster.condition(cluster.slot("b"), "Waiting").message
-    assert "for a maintenance wake, then power on machine b" in message
+    assert "would claim machine b for a maintenance wake" in message
     assert (cluster.condition(cluster.slot("a"), "Waiting"), cluster.claims()) == (None, [])
 
 
@@ -419,19 +419,9 @@ def test_dry_run_reports_no_wake_after_a_claim_that_expires_before_its_boot(clus
     add_overdue(cluster)
     cluster.create_claim(call=Call.MANUAL, expires_at=START + timedelta(seconds=10))
     cluster.run(20)
-    (prediction,) = predict(cluster)
-    assert "it has expired" in prediction.text
-    assert "maintenance wake" not in prediction.text
-
-
-@pytest.mark.requirement("MAINT-10")
-def test_dry_run_reports_no_power_on_for_a_user_who_claims_a_booting_machine(cluster):
-    wake = start_wake(cluster, "booting", boot_seconds=60)
-    cluster.run(10)
-    cluster.kill_operator()
-    cluster.create_claim(call=Call.MANUAL, handover_from=wake.uid)
-    (prediction,) = predict(cluster)
-    assert "then continue the boot of machine m" in prediction.text
+    message = restart_and_read_dry_run(cluster)
+    assert "it has expired" in message
+    assert "maintenance wake" not in message
 
 
 @pytest.mark.exhaustive

@@ -468,6 +468,6 @@ def test_dry_run_announces_the_release_and_changes_no_claim(cluster):
     delete_pod(cluster, "task")
     cluster.run(2 * TIMEOUT)
     message = cluster.condition(cluster.slot(), "Waiting").message
-    assert f"would release claim {claim.name} (no pod needs the machine), then drain node node-m" in message
+    assert f"would release claim {claim.name} (no pod needs the machine) and may then power off machine m" in message
     assert (cluster.refetch(claim).wants_machine, cluster.commands()) == (True, ["on"])
     assert cluster.refetch(claim).condition("Idle") == before.condition("Idle")

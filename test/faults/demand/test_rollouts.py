@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 from virtual.cluster import NAMESPACE, run_sync
 from virtual.daemon_sets import DaemonSet
-from virtual.dry_run import predict
+from virtual.dry_run import restart_and_read_dry_run
 from virtual.pending_pods import CAPACITY, create_pending_pod
 from virtual.ups import BATTERY, MAINS, UPS_SPEC
 
@@ -432,13 +432,11 @@ def test_malformed_daemon_set_does_not_delay_another_rollout(cluster):
 
 
 @pytest.mark.exhaustive
-def test_dry_run_predicts_the_wake(cluster):
+def test_dry_run_reports_the_wake(cluster):
     agent = sleeping_pool(cluster)
     cluster.kill_operator()
     agent.set_image("v2")
     cluster.run(2)
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    assert "for a rollout, then" in predict(cluster)[0].text
-    cluster.start()
+    assert "would claim machine m for a rollout" in restart_and_read_dry_run(cluster)
     cluster.run(30)
     assert (boots(cluster), "DryRun" in cluster.reasons("agent")) == (0, True)

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 from fit_builders import anti_affinity
 from virtual.cluster import NAMESPACE
-from virtual.dry_run import predict
+from virtual.dry_run import restart_and_read_dry_run
 from virtual.operator import pause_watch_events
 from virtual.pending_pods import CAPACITY, NEVER_SCHEDULED, create_pending_pod
 
@@ -240,14 +240,12 @@ def test_stale_claim_cache_does_not_wake_a_second_machine(cluster):
     assert requested(cluster) == ["a"]
 
 
-def test_dry_run_predicts_the_claim(cluster):
+def test_dry_run_reports_the_claim(cluster):
     add_pool(cluster)
     cluster.kill_operator()
     add_pod(cluster)
     cluster.run(2)
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    assert "for a pending pod, then" in predict(cluster)[0].text
-    cluster.start()
+    assert "would claim machine m for a pending pod" in restart_and_read_dry_run(cluster)
     cluster.run(5)
     assert (cluster.claims(), [reason for reason, _ in pod_events(cluster)]) == ([], ["DryRun"])
 

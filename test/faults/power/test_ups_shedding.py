@@ -7,7 +7,7 @@ from unittest.mock import patch
 
 import pytest
 from virtual.cluster import NAMESPACE
-from virtual.dry_run import predict
+from virtual.dry_run import restart_and_read_dry_run
 from virtual.ups import BATTERY, LOW_BATTERY, MAINS, UNREACHABLE, UPS_SPEC
 
 from homelab_api import names
@@ -294,13 +294,11 @@ def test_unclaim_discards_shed_claim_without_permission_to_patch_slot(cluster, m
 
 
 @pytest.mark.slow
-def test_dry_run_predicts_shedding(cluster):
+def test_dry_run_reports_shedding(cluster):
     boot(cluster)
     cluster.kill_operator()
     cluster.ups.report(LOW_BATTERY)
-    (prediction,) = predict(cluster)
-    assert "powered off in a power cut" in str(prediction)
-    assert "power off" in str(prediction)
+    assert "in a power cut) and may then power off machine m" in restart_and_read_dry_run(cluster)
 
 
 @pytest.mark.exhaustive

@@ -171,7 +171,7 @@ def test_report_ends_after_owner_has_shut_down_other_system(cluster, resolution)
 
 
 @pytest.mark.slow
-def test_unclaim_and_dry_run_announce_no_power_off_while_kubelet_is_missing(cluster):
+def test_unclaim_and_dry_run_report_that_power_off_needs_the_kubelet(cluster):
     cluster.add_machine(slot=OWNED, boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
     cluster.assembly = replace(cluster.assembly, dry_run=True)
@@ -181,7 +181,7 @@ def test_unclaim_and_dry_run_announce_no_power_off_while_kubelet_is_missing(clus
     (message,) = claims.release(Actor(cluster.client, cluster.clock), claim).messages
     cluster.run(20)
     assert "only if its kubelet is running" in message
-    assert cluster.condition(cluster.slot(), "Waiting").message.startswith("would leave machine m unchanged")
+    assert "only if its kubelet sends a heartbeat" in cluster.condition(cluster.slot(), "Waiting").message
 
 
 @pytest.mark.exhaustive

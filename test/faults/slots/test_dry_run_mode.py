@@ -13,7 +13,6 @@ from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
-from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, GroupCondition, NodeReclaim
 from homelab_autoscaler.controllers import setup
@@ -23,6 +22,7 @@ from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
+from homelab_autoscaler.slot.keep_off import KeepOff
 
 pytestmark = pytest.mark.faults
 FORBIDDEN_PATHS = ("/nodes/node-", "/jobs", "/pods", "/eviction", "/configmaps")
@@ -123,8 +123,8 @@ def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
     cluster.delete_claim(claim)
     cluster.run(900)
     assert dry_run_message(cluster, cluster.slot()) == (
-        f"would drain node node-m and power off machine m because claim {claim.name} is being deleted, then delete "
-        "the Node object node-m; the operator is in dry-run mode"
+        f"would drain node node-m and power off machine m because claim {claim.name} is being deleted; "
+        "the operator is in dry-run mode"
     )
     assert cluster.power() == "up"
     assert forbidden_writes(cluster) == []
@@ -180,17 +180,26 @@ def test_dry_run_rejects_autoscaler_requests_and_names_the_machines(cluster):
     assert sorted(claim.slot_name for claim in cluster.claims() if claim.wants_machine) == ["m", "n"]
 
 
-def test_freeze_does_not_change_dry_run_message(cluster):
+def test_dry_run_reports_every_guard_that_delays_the_operation(cluster):
     cluster.add_machine()
     claim = cluster.create_claim()
     metadata = {"annotations": {Freeze.annotation: "nonsense"}}
     cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": metadata}))
-    cluster.run(60)
-    assert dry_run_message(cluster, cluster.refetch(claim)).startswith("would power on machine m")
+    lock = {
+        names.ANNOTATION_LOCK: "firmware-update",
+        names.ANNOTATION_LOCK_OWNER: "another-tool",
+        names.ANNOTATION_LOCK_TIMESTAMP: format_time(cluster.time.now()),
+    }
+    cluster.annotate(cluster.slot(), lock)
+    cluster.run(2)
+    message = dry_run_message(cluster, cluster.refetch(claim))
+    assert message.startswith(f"would power on machine m for claim {claim.name} (delayed: pool pool is frozen")
+    assert "another-tool" in message
+    assert "attempt limit" not in message
 
 
 @pytest.mark.slow
-def test_dry_run_predicts_adoption_of_running_workstation(cluster):
+def test_dry_run_reports_adoption_of_running_workstation(cluster):
     cluster.apply_group(adoptRunningMachines=True)
     cluster.add_machine(on=True, slot={"killIfCommands": ["game"]}, boot_seconds=2, stop_seconds=1)
     cluster.run(10)
@@ -218,7 +227,7 @@ def test_drain_gets_its_full_timeout_after_dry_run(cluster):
     cluster.until("off", lambda: cluster.power() == "off", within=120)
 
 
-# Each situation is prepared with a real operator. It returns a phrase of the prediction, and a check of the real run.
+# Each situation is prepared with a real operator. It returns a phrase of the report, and a check of the real run.
 
 FAST = {"boot_seconds": 2, "stop_seconds": 1}
 WORKSTATION = {"killIfCommands": ["game"]}
@@ -249,7 +258,7 @@ def window_opens(cluster):
     cluster.add_machine(**FAST)
     cluster.kill_operator()
     cluster.apply_schedule(schedule=OPEN_WINDOW)
-    return "for a schedule, then power on machine m", lambda: ready_calls(cluster) == [Call.SCHEDULE]
+    return "would claim machine m for a schedule", lambda: ready_calls(cluster) == [Call.SCHEDULE]
 
 
 def schedule_is_disabled(cluster):
@@ -258,7 +267,7 @@ def schedule_is_disabled(cluster):
     cluster.until("ready", lambda: ready_calls(cluster))
     cluster.kill_operator()
     cluster.apply_schedule(schedule={"enabled": False})
-    return "is disabled), then drain node node-m and power off machine m", lambda: is_off_and_idle(cluster)
+    return "is disabled) and may then power off machine m", lambda: is_off_and_idle(cluster)
 
 
 def schedule_is_deleted(cluster):
@@ -267,35 +276,42 @@ def schedule_is_deleted(cluster):
     cluster.until("ready", lambda: ready_calls(cluster))
     cluster.kill_operator()
     cluster.client.delete(type(cluster.scheduled_machine()), "hours", "lab")
-    return "is being deleted), then drain node node-m and power off", lambda: is_off_and_idle(cluster)
+    return "is being deleted) and may then power off", lambda: is_off_and_idle(cluster)
 
 
 def claim_expires(cluster):
     start_expiring_claim(cluster)
-    return "(it has expired), then drain node node-m and power off machine m", lambda: is_off_and_idle(cluster)
+    return "(it has expired) and may then power off machine m", lambda: is_off_and_idle(cluster)
 
 
 def claim_expires_in_window(cluster):
     start_expiring_claim(cluster)
     cluster.apply_schedule(schedule=OPEN_WINDOW)
     return (
-        "for a schedule, then check that machine m can accept pods",
+        "(it has expired); would claim machine m for a schedule",
         lambda: ready_calls(cluster) == [Call.SCHEDULE] and job_commands(cluster) == ["on"],
     )
-
-
-def claim_is_superseded(cluster):
-    first = start_claim(cluster)
-    cluster.kill_operator()
-    cluster.create_manual_claim("newer")
-    return f"end claim {first.name} (Superseded)", lambda: cluster.reason(first) == "Superseded"
 
 
 def slot_is_deleted(cluster):
     start_claim(cluster)
     cluster.kill_operator()
     cluster.client.delete(type(cluster.slot()), "m", "lab")
-    return "(SlotDeleted), then drain node node-m and power off machine m", lambda: cluster.power() == "off"
+    return "(slot m is being deleted) and may then power off machine m", lambda: cluster.power() == "off"
+
+
+def machine_is_kept_off(cluster):
+    start_claim(cluster)
+    cluster.kill_operator()
+    cluster.annotate(cluster.slot(), KeepOff().to_annotation())
+    return "until further notice) and may then power off machine m", lambda: is_off_and_idle(cluster)
+
+
+def running_machine_is_claimed(cluster):
+    cluster.kill_operator()
+    cluster.add_machine(on=True, **FAST)
+    cluster.create_claim()
+    return "would check that machine m can accept pods", lambda: ready_calls(cluster) and not job_commands(cluster)
 
 
 def startup_job_is_suspended(cluster):
@@ -304,14 +320,6 @@ def startup_job_is_suspended(cluster):
     cluster.create_claim()
     cluster.run(1)
     return "would power on machine m", lambda: ready_calls(cluster)
-
-
-def startup_job_has_failed(cluster):
-    cluster.add_machine(**FAST)
-    cluster.set_power_script("on", "m", seconds=5, code=1, commands_sent=0)
-    cluster.create_claim()
-    cluster.run(1)
-    return "has failed), then power off machine m", lambda: job_commands(cluster) == ["off"]
 
 
 def owner_powers_on(cluster):
@@ -341,38 +349,7 @@ def owner_returns_machine(cluster):
     cluster.run(20)
     cluster.kill_operator()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    return "would end the reclaim of machine m, then drain", lambda: cluster.get(NodeReclaim, "m") is None
-
-
-def return_grace_is_over(cluster):
-    owner_returns_machine(cluster)
-    cluster.run(cluster.settings.return_grace)
-    return "end the reclaim of machine m, then drain node node-m and power off", lambda: cluster.power() == "off"
-
-
-def machine_is_off(cluster):
-    cluster.delete_claim(start_claim(cluster))
-    cluster.until("off", lambda: cluster.power() == "off")
-    cluster.run(3)
-    return "whose machine is off, then delete the Node object node-m", lambda: is_off_and_idle(cluster)
-
-
-def node_is_kept(cluster):
-    cluster.apply_group(nodeObjects="Keep")
-    claim = start_claim(cluster)
-    cluster.kill_operator()
-    cluster.delete_claim(claim)
-    return "is being deleted; the operator", lambda: cluster.phase(claim) == "gone" and cluster.node()
-
-
-def node_has_lost_its_labels(cluster):
-    claim = start_claim(cluster)
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"labels": {"gpu": "yes"}}}))
-    cluster.delete_claim(claim)
-    cluster.until("off", lambda: is_off_and_idle(cluster))
-    cluster.create_claim()
-    cluster.run(0.5)
-    return "would restore the labels", lambda: "gpu" in cluster.node().metadata.labels
+    return "would end the reclaim and may then power off machine m", lambda: cluster.get(NodeReclaim, "m") is None
 
 
 @pytest.mark.exhaustive
@@ -385,21 +362,17 @@ def node_has_lost_its_labels(cluster):
         claim_expires,
         schedule_is_disabled,
         schedule_is_deleted,
-        claim_is_superseded,
         slot_is_deleted,
+        machine_is_kept_off,
+        running_machine_is_claimed,
         startup_job_is_suspended,
-        startup_job_has_failed,
         owner_powers_on,
         user_powers_on,
         frozen_pool_adopts,
         owner_returns_machine,
-        return_grace_is_over,
-        machine_is_off,
-        node_is_kept,
-        node_has_lost_its_labels,
     ],
 )
-def test_dry_run_changes_no_claim_and_predicts_the_real_run(cluster, prepare):
+def test_dry_run_changes_no_claim_and_reports_the_next_step(cluster, prepare):
     def claim_states():
         return [(claim.uid, claim.phase, claim.deleting, claim.committed) for claim in cluster.claims()]
 
@@ -412,11 +385,11 @@ def test_dry_run_changes_no_claim_and_predicts_the_real_run(cluster, prepare):
     assert claim_states() == before
     assert not has_happened()
     restart_in_normal_mode(cluster)
-    cluster.until("the predicted action", has_happened, within=300)
+    cluster.until("the reported action", has_happened, within=300)
 
 
 @pytest.mark.requirement("PAUSE-9")
-def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_is_not_ready(cluster):
+def test_dry_run_reports_reclaim_of_woken_machine_whose_node_is_not_ready(cluster):
     restart_in_normal_mode(cluster)
     cluster.apply_group(nodeObjects="Keep")
     cluster.delete_claim(start_claim(cluster, WORKSTATION))
@@ -428,7 +401,7 @@ def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_is_not_ready(clust
 
 
 @pytest.mark.requirement("PAUSE-9")
-def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_stayed_ready(cluster):
+def test_dry_run_reports_reclaim_of_woken_machine_whose_node_stayed_ready(cluster):
     restart_in_normal_mode(cluster)
     slot = {**WORKSTATION, **redfish_slot_spec("m", sleep="keepNode")}
     cluster.add_machine(slot=slot, boot_seconds=3, stop_seconds=3, suspends=True)
@@ -444,7 +417,7 @@ def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_stayed_ready(clust
 
 
 @pytest.mark.requirement("PAUSE-9")
-def test_dry_run_predicts_no_shutdown_of_lost_machine(cluster):
+def test_dry_run_reports_no_shutdown_of_lost_machine(cluster):
     restart_in_normal_mode(cluster)
     claim = start_claim(cluster)
     cluster.press_power_button()
@@ -452,5 +425,4 @@ def test_dry_run_predicts_no_shutdown_of_lost_machine(cluster):
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=60)
     restart_in_dry_run(cluster)
     cluster.run(1)
-    message = dry_run_message(cluster, cluster.slot())
-    assert message.startswith(f"would finish claim {claim.name}, whose machine is off;")
+    assert dry_run_message(cluster, cluster.slot()) == ""

@@ -20,7 +20,7 @@ from capi.scenarios import CapiScenario
 from harness import monitors
 from harness.faults.injector import FaultInjector, NameNormalizer
 from harness.faults.oracle import compute_outcome
-from harness.monitors.base import Prediction, RunHistory, TargetRead
+from harness.monitors.base import RunHistory, TargetRead
 from harness.pool import PoolClient
 from harness.record import PowerChange, PowerCommand, RunRecord, change_from_write
 from harness.scenarios.lifecycle import wait_until_off
@@ -32,7 +32,6 @@ from homelab_autoscaler.provider.errors import CallError
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.daemon_sets import DaemonSet
 from virtual.drivers import redfish_slot_spec
-from virtual.dry_run import predict
 from virtual.operator import OperatorKilled
 from virtual.prometheus import FakePrometheus
 
@@ -69,7 +68,6 @@ class FaultyCluster(VirtualCluster):
         self.names = NameNormalizer(NAMESPACE)
         self.injectors: list[FaultInjector] = []
         self.record = RunRecord(NAMESPACE)
-        self.predictions: list[Prediction] = []
         self._fault, self._at, self._armed = fault, at, armed
         self.observe: Callable[[WriteRequest], None] = lambda _: None
 
@@ -108,11 +106,6 @@ class FaultyCluster(VirtualCluster):
         if change is not None and is_relevant:
             self.record.add(change, is_activity=change.kind not in {"lease", "event"})
 
-    def predict_and_start(self) -> None:
-        """Record what a dry run predicts in the current state, and start the operator."""
-        self.predictions += predict(self)
-        self.start()
-
     def history(self, **details: Any) -> RunHistory:
         """Add the machines' commands and power changes to the record and return the run's history. Call it once."""
         for entry in self.room.ledger.entries():
@@ -124,7 +117,6 @@ class FaultyCluster(VirtualCluster):
             entries=self.record.entries(),
             settings=self.settings,
             requests=[write for injector in self.injectors for write in injector.writes],
-            predictions=self.predictions,
             on_battery=self.ups.on_battery,
             logs=[event.message for event in self.reported],
             **details,
@@ -205,7 +197,7 @@ class VirtualPool(PoolClient):
         if self._cluster.is_operator_dead():
             self._cluster.run(RESTART_SECONDS)
             self._cluster.kill_operator()
-            self._cluster.predict_and_start()
+            self._cluster.start()
 
     def _sample_target(self, *, settled: bool) -> None:
         if self._cluster.is_operator_dead():

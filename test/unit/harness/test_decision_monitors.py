@@ -9,7 +9,6 @@ from harness.monitors.decisions import (
     NoPowerOffUnderOwner,
     NoReclaimWithoutPowerButton,
 )
-from harness.monitors.dry_run import DryRunPredictsRealRun
 from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
 from harness.monitors.ups import NoClaimOrShutdownBeforeResume, ShedClaimsReturn, ShedsOnlyWhatItMay
 from harness.monitors.wakes import IdleReleaseSparesNeededPods, MaintenanceTakesTurns, WakesOnlyForPod
@@ -19,7 +18,6 @@ from homelab_api import names
 from homelab_autoscaler.slot.freeze import Freeze
 
 OWNER = {"killIfCommands": ["steam"]}
-WOULD_POWER_OFF = "would drain node node-m and power off machine m because it has no claim"
 EVICTION = "/api/v1/namespaces/lab/pods/app/eviction"
 
 
@@ -88,10 +86,6 @@ def with_pod(history, **metadata):
 
 def adopting():
     return with_owner().put("group", "pool", by="", spec={"adoptRunningMachines": True})
-
-
-def suspended_shutdown(text):
-    return HistoryBuilder().job("m-shutdown-1", "shutdown").predict(text)
 
 
 def detects(monitor, history):
@@ -219,24 +213,6 @@ def test_job_whose_reason_has_ended_is_detected(history, is_violation):
 )
 def test_pod_powered_off_without_eviction_is_detected(history, is_violation):
     assert detects(NoPodPoweredOffUnevicted, history) == is_violation
-
-
-@pytest.mark.requirement("FAULT-142")
-@cases(
-    violations={
-        "not announced": suspended_shutdown("").unsuspend("m-shutdown-1"),
-        "not done": suspended_shutdown(WOULD_POWER_OFF).wait(10).unsuspend("m-shutdown-1"),
-        "done differently": adopting().predict("would leave machine m on").claim("c", call="Adopt"),
-    },
-    valid={
-        "announced and done": suspended_shutdown(WOULD_POWER_OFF).unsuspend("m-shutdown-1"),
-        "announced as delayed": suspended_shutdown(f"{WOULD_POWER_OFF} (delayed: the pool is frozen)"),
-        "user interferes": suspended_shutdown(WOULD_POWER_OFF).put("slot", "m", by="", spec={"paused": True}),
-        "done later": suspended_shutdown("").wait(10).unsuspend("m-shutdown-1"),
-    },
-)
-def test_wrong_prediction_of_dry_run_is_detected(history, is_violation):
-    assert detects(DryRunPredictsRealRun, history) == is_violation
 
 
 @pytest.mark.requirement("FAULT-143")

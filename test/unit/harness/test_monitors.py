@@ -615,10 +615,10 @@ def test_leaked_secret_is_detected_in_objects_requests_and_logs(leak):
 
 def test_every_monitor_has_violation_scenario():
     shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
-    in_decision_tests = {"S12", "S13", "S14", "S15", "S16", "S17", "R6", "U1", "U2", "U3", "W1", "W2", "W3"}
+    in_decision_tests = {"S12", "S13", "S14", "S15", "S16", "R6", "U1", "U2", "U3", "W1", "W2", "W3"}
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
     assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
         for letter, count in zip("SLHRUW", (19, 5, 4, 6, 3, 3), strict=True)
         for number in range(1, count + 1)
-    }
+    } - {"S17"}  # This number is unused.

@@ -26,7 +26,6 @@ from harness.monitors.decisions import (
     NoPowerOffUnderOwner,
     NoReclaimWithoutPowerButton,
 )
-from harness.monitors.dry_run import DryRunPredictsRealRun
 from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
@@ -70,7 +69,6 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoPowerCycleWhileRequested,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
-    DryRunPredictsRealRun,
     BecomesIdle,
     ReadyOnlyAfterBoot,
     ReadyOrEndedInTime,

@@ -40,21 +40,6 @@ class TargetRead:
     settled: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Prediction:
-    """What a dry run reported for a machine, in the state from which a real operator then started.
-
-    Attributes:
-        at: When the real operator started.
-        slot: The machine's slot.
-        text: The dry run's reports, or "" if it announced nothing.
-    """
-
-    at: datetime
-    slot: str
-    text: str
-
-
 @dataclass
 class RunHistory:
     """Everything that was recorded about a run.
@@ -64,7 +49,6 @@ class RunHistory:
         settings: The operator's settings.
         requests: The write requests of all managers.
         targets: The target sizes that the provider returned.
-        predictions: What dry runs predicted.
         on_battery: When the UPS changed its report, and whether it then reported that it is on battery.
         logs: Log lines of the managers.
         fault_at: When the fault was injected, or None.
@@ -79,7 +63,6 @@ class RunHistory:
     settings: Settings
     requests: Sequence[WriteRequest] = ()
     targets: Sequence[TargetRead] = ()
-    predictions: Sequence[Prediction] = ()
     on_battery: Sequence[tuple[datetime, bool]] = ()
     logs: Sequence[str] = ()
     fault_at: datetime | None = None

@@ -179,7 +179,11 @@ class ReadyOrEndedInTime(Monitor):
             return
         if _is_previous_controllers(entry.before):
             return
-        if self._is_overdue(entry.before, entry.at, state) and entry.after is not None and not is_starting(entry.after):
+        if (
+            self._is_overdue(entry.before, entry.at, state)
+            and entry.after is not None
+            and not _is_starting(entry.after)
+        ):
             yield f"claim {entry.name} was {phase(entry.before) or 'pending'} past its deadline"
 
     def end(self, state: ReplayState) -> Iterator[str]:
@@ -191,10 +195,10 @@ class ReadyOrEndedInTime(Monitor):
     def _is_overdue(self, claim: JsonObject, at: datetime, state: ReplayState) -> bool:
         deadline = parse_timestamp(claim["spec"].get("deadlineAt"))
         grace = timedelta(seconds=state.history.settings.idle_resync + _SLACK)
-        return deadline is not None and is_starting(claim) and at > deadline + grace
+        return deadline is not None and _is_starting(claim) and at > deadline + grace
 
 
-def is_starting(claim: JsonObject) -> bool:
+def _is_starting(claim: JsonObject) -> bool:
     """Return whether the claim still requests its machine and is not ready yet."""
     return requests_machine(claim) and phase(claim) != "ready"
 

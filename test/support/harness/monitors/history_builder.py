@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 from harness.faults.injector import WriteRequest
 from harness.monitors import RunHistory, TargetRead, check
-from harness.monitors.base import Prediction
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ANNOTATION_MACHINE_UID
@@ -39,7 +38,6 @@ class HistoryBuilder:
         self.entries: list[RecordEntry] = []
         self.requests: list[WriteRequest] = []
         self.targets: list[TargetRead] = []
-        self.predictions: list[Prediction] = []
         self.on_battery: list[tuple[datetime, bool]] = []
         self.logs: list[str] = []
         self.fault_at: datetime | None = None
@@ -158,11 +156,6 @@ class HistoryBuilder:
         self.targets.append(TargetRead(self.now, target, settled))
         return self
 
-    def predict(self, text: str) -> HistoryBuilder:
-        """Record what a dry run reported for slot "m" at the time of the next entry."""
-        self.predictions.append(Prediction(self.now, "m", text))
-        return self
-
     def report_battery(self) -> HistoryBuilder:
         """Record that the UPS is on battery from now on."""
         self.on_battery.append((self.now, True))
@@ -181,7 +174,6 @@ class HistoryBuilder:
             settings=Settings(),
             requests=self.requests,
             targets=self.targets,
-            predictions=self.predictions,
             on_battery=self.on_battery,
             logs=self.logs,
             fault_at=self.fault_at,

@@ -38,8 +38,6 @@ if TYPE_CHECKING:
     from virtual.runner import FaultyCluster
 
 BOOT_SECONDS: Final = (3, 3, 10, 20, 60, 150, 300)
-UNDISTURBED_SECONDS: Final = 6
-"""How long nothing may interfere after the operator starts, so that its actions can be compared with a prediction."""
 _COMMANDS: Final = {"killIfCommands": ["steam"]}
 _MIN_OFF_SECONDS: Final = 10
 """A machine that wakes sooner may not have missed a heartbeat, so nothing in the cluster shows that it was asleep."""
@@ -245,7 +243,7 @@ class Homelab:
         cluster = self.cluster
         cluster.kill_operator()
         cluster.assembly = replace(cluster.assembly, dry_run=not cluster.assembly.dry_run)
-        self.start_operator()
+        cluster.start()
         return f"the operator restarts {'in' if cluster.assembly.dry_run else 'without'} dry-run mode"
 
     def stop_operator(self, _: Machine) -> str:
@@ -263,22 +261,10 @@ class Homelab:
             if not remaining:
                 self.cluster.injectors[-1].dead = True
                 self.note("the operator crashes")
-                self._forget_interrupted_predictions()
                 raise OperatorKilled
 
         self.cluster.observe = on_write
         return f"the operator will crash after {count} more writes"
-
-    def _forget_interrupted_predictions(self) -> None:
-        since = self.cluster.time.now() - timedelta(seconds=UNDISTURBED_SECONDS)
-        self.cluster.predictions[:] = [prediction for prediction in self.cluster.predictions if prediction.at < since]
-
-    def start_operator(self) -> None:
-        """Start the operator. Before a real run, record what a dry run predicts."""
-        if self.cluster.assembly.dry_run:
-            self.cluster.start()
-        else:
-            self.cluster.predict_and_start()
 
     def reclaim(self, machine: Machine) -> str:
         if self.cluster.slot(machine.name) is None or self.node_reclaim(machine) is not None:

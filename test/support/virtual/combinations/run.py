@@ -19,7 +19,7 @@ from homelab_api.v2alpha1.demand import WakeFor
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.wake_backoff import WakeBackoff
-from virtual.combinations.homelab import FEATURES, UNDISTURBED_SECONDS, Homelab
+from virtual.combinations.homelab import FEATURES, Homelab
 from virtual.combinations.opt_in import HOSTNAME, OPT_IN_FEATURES, OptInHomelab
 from virtual.combinations.timeline import format_timeline
 from virtual.operator import OperatorKilled
@@ -37,6 +37,8 @@ _FEATURE_SHARE: Final = 0.55
 """Each seed uses only some features. Otherwise a freeze, a dry run or a reclaim would block most of every run."""
 _PAUSES: Final = (0, 2, 12, 30, 30, 70, 70, 150, 150, 400, 800)
 """Seconds between two actions."""
+_CATCH_UP_SECONDS: Final = 6
+"""How long the operator runs after an outage or a dry run before the next action."""
 _LIVENESS_SECONDS: Final = 3600
 _SHED_SECONDS: Final = 900
 _QUIET_SECONDS: Final = 1200
@@ -144,15 +146,14 @@ class _Scenario:
         return []
 
     def _act(self, action: Callable[[Homelab, Machine], str], machine: Machine) -> bool:
-        predictions = len(self._cluster.predictions)
         try:
             description = action(self.homelab, machine)
         except OperatorKilled:
             description = "the operator crashed during a call from Cluster Autoscaler"
         if description:
             self.homelab.note(f"{machine.name}: {description}")
-        if len(self._cluster.predictions) > predictions:
-            self._run(UNDISTURBED_SECONDS)
+        if action is Homelab.toggle_dry_run and not self._cluster.assembly.dry_run:
+            self._run(_CATCH_UP_SECONDS)
         return bool(description)
 
     def _pause(self) -> None:
@@ -177,8 +178,8 @@ class _Scenario:
 
     def _start_operator(self) -> None:
         self.homelab.note("the operator starts")
-        self.homelab.start_operator()
-        self._run(UNDISTURBED_SECONDS)
+        self._cluster.start()
+        self._run(_CATCH_UP_SECONDS)
 
     def wind_down(self) -> None:
         """Check liveness: without obstacles, every machine reaches its requested state. Without requests, it is off."""
