@@ -85,7 +85,8 @@ faults: $(TEST_ENV) ## Run the scenarios with crashes, API errors and races (ARG
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python -m harness.faults.campaign $(ARGS)
 
 # With exec, the SIGTERM that make forwards reaches the script, which then cleans up.
-RUN_OFFLINE = exec $(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python
+RUN_OFFLINE = exec $(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" KVM="$(KVM)" \
+	hack/kind/offline/run.sh $(BIN)/python
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
@@ -98,7 +99,7 @@ else
 endif
 
 .PHONY: e2e-vm
-e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend"; needs root and micromamba)
+e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend", KVM=0 to emulate; needs root and micromamba)
 	@$(RUN_OFFLINE) --vm $(ARGS)
 
 # mypy reads the type annotations of the libraries that the operator and the examples import.

@@ -6,6 +6,8 @@ Nothing here cleans up. The guest runs in the namespaces of offline/run.sh, whic
 import os
 import shlex
 import subprocess
+import sys
+import time
 from pathlib import Path
 
 FILES = Path(__file__).resolve().parent / "vm"
@@ -14,6 +16,7 @@ NAME, MAC, ADDRESS, SUBNET = "vm-1", "52:54:00:00:00:01", "10.89.0.200", "10.89.
 STATE = Path("/run/guest")
 SSH = f"ssh -F {STATE}/ssh_config"
 TIMEOUT_SECONDS = 900
+POLL_SECONDS = 2
 
 
 def shell(script: str) -> None:
@@ -39,7 +42,7 @@ def create_image_disk(node_image: str, image: str) -> None:
 
 
 def boot(directory: Path, console_log: Path) -> None:
-    """Start a copy of the guest that is in `directory`. Raises CalledProcessError."""
+    """Start a copy of the guest that is in `directory`, and wait for it. Raises CalledProcessError."""
     os.environ.update(GUEST=str(directory), GUEST_MAC=MAC)
     console_log.write_text("")
     (STATE / "console.log").symlink_to(console_log)
@@ -51,15 +54,44 @@ def boot(directory: Path, console_log: Path) -> None:
         ip tuntap add guest mode tap
         ip link set guest up master "$(podman network inspect --format='{{{{.NetworkInterface}}}}' kind)"
         qemu-img create -q -f qcow2 -F raw -b "$GUEST/disk" {STATE}/disk
-        {shlex.quote(str(POWER))} start
     """)
+    power_on(console_log)
+
+
+def power_on(console_log: Path) -> None:
+    """Start QEMU and wait for SSH. Exit if the guest stops, unless emulation can replace KVM."""
+    subprocess.run([POWER, "start"], check=True)
+    state = wait_for_ssh()
+    if state == "internal-error" and os.environ.get("KVM") != "0":
+        print("e2e: KVM failed with internal-error, so QEMU now emulates the CPU. KVM=0 skips KVM.", file=sys.stderr)
+        os.environ["KVM"] = "0"  # The power endpoint and the scenarios inherit this for later boots.
+        power_on(console_log)
+    elif state != "running":
+        sys.exit(f"e2e: FAILED: the guest did not boot ({state}): see {console_log}")
+
+
+def wait_for_ssh() -> str:
+    """Return QEMU's state as soon as the guest accepts SSH or stops running, or "timeout"."""
+    command, deadline = [*SSH.split(), "-nq", NAME, "true"], time.monotonic() + TIMEOUT_SECONDS
+    probe = subprocess.Popen(command)  # It runs in the background, because a stopped guest can block it for a minute.
+    try:
+        while time.monotonic() < deadline:
+            time.sleep(POLL_SECONDS)
+            state = subprocess.check_output([POWER, "state"], text=True).strip()
+            if state != "running" or probe.poll() == 0:
+                return state
+            if probe.returncode:
+                probe = subprocess.Popen(command)
+        return "timeout"
+    finally:
+        probe.kill()
+        probe.wait()
 
 
 def join(control_plane: str, address: str) -> None:
-    """Wait for the guest, and join it to the control plane at `address`. Raises CalledProcessError."""
+    """Join the guest to the control plane at `address`. Raises CalledProcessError."""
     ethtool = shlex.quote(str(FILES.parent / "ethtool"))
     shell(f"""
-        timeout --foreground {TIMEOUT_SECONDS} sh -c 'until {SSH} -q {NAME} true; do sleep 2; done'
         {SSH} {NAME} 'install /dev/stdin /usr/local/sbin/ethtool; mkdir -p /etc/kubernetes/manifests' <{ethtool}
         {SSH} {NAME} 'echo {address} {control_plane} >>/etc/hosts; systemctl start containerd'
         {SSH} {NAME} "$(podman exec {control_plane} kubeadm token create --print-join-command) && sync"
