@@ -78,6 +78,7 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
 		CHECKS="test-cluster test-partners test-security test-home-assistant test-chart test-runtime test-monitoring \
 		test-web-ui test-kinds test-scheduler test-newest-python fuzz" || failed=1; \
+	$(MAKE) --no-print-directory bench BRIEF=1 ARGS= || failed=1; \
 	exit $$failed
 
 .PHONY: faults
@@ -344,10 +345,8 @@ BENCH ?= cli kopf reclaim fleet wake pods request rollout week home
 
 .PHONY: bench
 bench: $(TEST_ENV) $(if $(filter kopf wake pods request rollout,$(BENCH)),real-server) $(if $(filter rollout,$(BENCH)),helm) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
-	@failed=0; for name in $(BENCH); do \
-		KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
-			$(BIN)/python test/bench/bench_$$name.py $(ARGS) || failed=1; \
-	done; exit $$failed
+	@exec env KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
+		BRIEF=$(BRIEF) $(BIN)/python test/bench/run.py "$(BENCH)" $(ARGS)
 
 # Run an external API server test suite against the sandbox (CONFORMANCE=directory).
 .PHONY: conformance

@@ -1,6 +1,6 @@
 """Measure the time from process start to exit for `--help`, `--version` and `status` with 10 machines.
 
-Run: python test/bench/bench_cli.py [runs]
+Run: make bench BENCH=cli [ARGS="runs"]
 """
 
 from __future__ import annotations
@@ -8,18 +8,15 @@ from __future__ import annotations
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 import timeit
 from pathlib import Path
 
 from bench_fleet import FleetBenchmark
-from observed.cluster import POOL_NAMESPACE
-from observed.table import report
+from observed.cluster import POOL_NAMESPACE, child_processes
+from observed.table import BRIEF, report
 
-from homelab_simulation.demo.processes import ChildProcesses
-
-RUNS = 11
+RUNS = 1 if BRIEF else 11
 MACHINES = 10
 STATUS_BAR = 1.2
 """Seconds, on a computer where `LOOP` takes `LOOP_SECONDS`."""
@@ -32,9 +29,11 @@ def main() -> None:
     runs = int(sys.argv[1]) if sys.argv[1:] else RUNS
     for flag in ("--help", "--version"):
         report(f"{flag}, median", median_seconds(runs, flag), 0.3, "s")
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-        FleetBenchmark(MACHINES, Path(name), children).start()
-        seconds = median_seconds(runs, "status", f"--kubeconfig={name}/kubeconfig", f"--namespace={POOL_NAMESPACE}")
+    with child_processes() as (directory, children):
+        FleetBenchmark(MACHINES, directory, children).start()
+        seconds = median_seconds(
+            runs, "status", f"--kubeconfig={directory}/kubeconfig", f"--namespace={POOL_NAMESPACE}"
+        )
         loop = statistics.median(timeit.repeat(LOOP, number=1, repeat=runs))
     bar = round(STATUS_BAR * loop / LOOP_SECONDS, 2)
     report(f"status, {MACHINES} machines, median (the reference loop takes {loop * 1000:.0f} ms)", seconds, bar, "s")
@@ -50,7 +49,3 @@ def median_seconds(runs: int, *arguments: str) -> float:
         subprocess.run(command, check=True, stdout=subprocess.PIPE, timeout=60)
         durations.append(time.perf_counter() - started)
     return statistics.median(durations)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,16 +1,15 @@
 """Measure the operator's startup latency, provider calls, idle cost and memory.
 
-Run: python test/bench/bench_fleet.py [slots ...]. The default sizes are 100, 1,000 and 10,000 slots. Each size reports
+Run: make bench BENCH=fleet [ARGS="slots ..."]. The default sizes are 100, 1,000 and 10,000 slots. Each size reports
 the bars that apply to it. docs/reference/performance.md describes the method.
 """
 
 from __future__ import annotations
 
 import sys
-import tempfile
 import time
 from dataclasses import dataclass
-from pathlib import Path
+from typing import TYPE_CHECKING
 
 import grpc
 from observed.cluster import (
@@ -18,19 +17,24 @@ from observed.cluster import (
     POOL_NAMESPACE,
     ObservedCluster,
     build_slot,
+    child_processes,
     is_counted_write,
     is_operator_write,
     until,
     write_time,
 )
-from observed.table import percentile, report
+from observed.table import BRIEF, percentile, report
 
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_simulation.demo import pool
-from homelab_simulation.demo.processes import ChildProcesses
 
-SIZES = (100, 1000, 10_000)
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from homelab_simulation.demo.processes import ChildProcesses
+
+SIZES = (4,) if BRIEF else (100, 1000, 10_000)
 UNSUSPEND_BARS_MS = {100: 250, 10_000: 1000}
 MEMORY_BARS_MIB = {100: 130, 1000: 200, 10_000: 600}
 RATIO_BAR = 1.5
@@ -41,8 +45,8 @@ LARGE = 2000
 
 More simulated kubelets would saturate the control plane's CPU.
 """
-IDLE_SECONDS = 30.0
-PROVIDER_ROUNDS = 400
+IDLE_SECONDS = 1.0 if BRIEF else 30.0
+PROVIDER_ROUNDS = 2 if BRIEF else 400
 ALL_GROUPS_METHODS = ("NodeGroups", "Refresh")
 """These methods cover every group, so their cost depends on the number of groups."""
 BEHAVIOUR = {"boot_seconds": 1.0, "firmware_delay": 0.05, "stop_seconds": 0.2, "announce_shutdown": True}
@@ -53,13 +57,13 @@ def main() -> None:
     """Measure each size and report the bars."""
     results = {}
     for size in [int(text) for text in sys.argv[1:]] or SIZES:
-        with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-            results[size] = FleetBenchmark(size, Path(name), children).measure()
+        with child_processes() as (directory, children):
+            results[size] = FleetBenchmark(size, directory, children).measure()
         report_size(size, results[size])
     if {100, 1000} <= results.keys():
         ratio = results[1000]["group_call"] / results[100]["group_call"]
         report("provider call for one group, p95 with 20 groups / p95 with 2 groups", ratio, RATIO_BAR)
-    if set(SIZES) <= results.keys():
+    if {100, 1000, 10_000} <= results.keys():
         small, medium, large = (results[size]["memory"] for size in SIZES)
         line = medium + max(0, medium - small) / (1000 - 100) * (10_000 - 1000)
         report("memory at 10,000 slots / linear extrapolation from 100 and 1,000", large / line, RATIO_BAR)
@@ -211,7 +215,7 @@ class FleetBenchmark(ObservedCluster):
                 times["unsuspended"] = write_time(write)
             elif write["resource"] == "nodeclaims" and "status.readyAt" in write["fields"]:
                 return StartupTimings(created=created, ready=write_time(write), **times)
-        sys.exit(f"the write log does not show that the claim of slot {name} became ready")
+        raise LookupError(f"the write log does not show that the claim of slot {name} became ready")
 
     def _credentials(self) -> grpc.ChannelCredentials:
         secret = self.client_certificate()
@@ -237,7 +241,3 @@ def slot(index: int) -> str:
 def group(index: int) -> str:
     """Return the name of a pool."""
     return f"rack{index}"
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
-"""Replay a day in a home cluster, and compare the machine hours of wake on demand with a lower bound.
+"""Replay a day in a home cluster, and measure which share of the possible saving wake on demand achieves.
 
-Run: PYTHONPATH=test/support python test/bench/bench_home.py --help. docs/reference/performance.md describes the method.
+Run: make bench BENCH=home ARGS=--help. docs/reference/performance.md describes the method.
 The results do not depend on the speed of the computer.
 """
 
@@ -18,10 +18,10 @@ import structlog
 from home.cluster import HomeCluster
 from home.controllers import owner_kind
 from home.workload import KEPT, NAMESPACE, POOL, Workload, total_hours
-from observed.table import report
+from observed.table import BRIEF, describe_saving, report
 from virtual.cluster import VirtualCluster
 from virtual.longhorn import Longhorn
-from virtual.workload import IDLE_TIMEOUT, MINUTE, SETTINGS, TIMINGS
+from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, SETTINGS, TIMINGS
 
 from homelab_api import names
 from homelab_simulation.machines.spec import Power
@@ -49,7 +49,7 @@ class Observer:
     def __init__(self, home: HomeCluster) -> None:
         self._home = home
         self._apps = {app.name: app for app in (*home.workload.apps, *(app for _, app in home.workload.runs))}
-        self.ideal = {machine: home.workload.ideal_periods(machine) for machine in POOL}
+        self.ideal = {machine: home.workload.ideal_periods(machine, with_timeouts=True) for machine in POOL}
         self.waits: dict[str, list[tuple[float, float]]] = {machine: [] for machine in POOL}
         self.evicted_jobs: set[str] = set()
         self.unschedulable: set[str] = set()
@@ -150,6 +150,8 @@ def count_needless_boots(home: HomeCluster, seen: Observer, machine: str, period
 def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
     """Replay one workload and report the results."""
     workload = Workload(seed, days)
+    if BRIEF:
+        workload.truncate(3 * HOUR)  # This includes the nightly backup.
     with VirtualCluster(settings=SETTINGS, timings=TIMINGS) as cluster:
         if longhorn:
             Longhorn(cluster)
@@ -158,20 +160,22 @@ def measure(seed: int, days: int, *, taint: bool, longhorn: bool) -> None:
         home.replay(seen.sample, SAMPLE_SECONDS)
         periods = {machine: powered_periods(home, machine) for machine in POOL}
 
-    print(f"home {seed}, taint {'on' if taint else 'off'}: {len(workload.apps)} applications for {24 * days} hours")
-    for machine, ideal in seen.ideal.items():
+    duration = workload.seconds // HOUR
+    print(f"home {seed}, taint {'on' if taint else 'off'}: {len(workload.apps)} applications for {duration} hours")
+    hours, ideal = (sum(map(total_hours, entries.values())) for entries in (periods, seen.ideal))
+    bound = sum(total_hours(workload.ideal_periods(machine, with_timeouts=False)) for machine in POOL)
+    print(describe_saving(hours, always_on=len(POOL) * duration, bound=bound, ideal=ideal))
+    for machine, best in seen.ideal.items():
         actual = f"{total_hours(periods[machine]):6.2f} h in {len(periods[machine]):2} periods"
-        print(f"  {machine}: on for {actual}, lower bound {total_hours(ideal):5.2f} h in {len(ideal):2} periods")
+        print(f"  {machine}: on for {actual}, ideal with idle timeout {total_hours(best):5.2f} h in {len(best):2}")
     print(
         f"  pods that fit on the small nodes: {len(seen.strays)} ran in the pool, {home.descheduled} were descheduled, "
         f"{len(seen.unschedulable)} were unschedulable at some time"
     )
     for message, seconds in seen.unexplained.most_common(3):
         print(f"  unexplained for {seconds / MINUTE:.1f} min on {message}")
-    hours, bound = (sum(map(total_hours, entries.values())) for entries in (periods, seen.ideal))
-    print(f"  {hours:.2f} machine hours, {hours / bound:.3f} times the lower bound of {bound:.2f}")
     if taint:
-        report("machine hours / lower bound", hours / bound, RATIO_BAR)
+        report(f"machine hours / ideal with idle timeout, seed {seed}", hours / ideal, RATIO_BAR)
     else:
         report("time on without naming a pod that needs the machine", seen.unexplained.total() / MINUTE, 0, "min")
     needless = sum(count_needless_boots(home, seen, machine, periods[machine]) for machine in POOL)
@@ -190,13 +194,11 @@ def main() -> None:
     parser.add_argument("--taint", choices=["on", "off", "both"], default="both", help="the PreferNoSchedule taint")
     parser.add_argument("--days", type=int, default=1, help="default: 1")
     parser.add_argument("--no-longhorn", action="store_true", help="leave out Longhorn's instance managers")
+    if BRIEF:
+        parser.set_defaults(seeds=[1], taint="on")
     options = parser.parse_args()
     gc.set_threshold(100_000)  # By default, Python scans the cached objects far more often than is useful here.
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING))
     for taint in ("on", "off") if options.taint == "both" else (options.taint,):
         for seed in options.seeds:
             measure(seed, options.days, taint=taint == "on", longhorn=not options.no_longhorn)
-
-
-if __name__ == "__main__":
-    main()

@@ -3,12 +3,11 @@
 Four clients create 2,000 objects, and the operator patches the status of each once. Each operator runs in its own
 process against a new kube-apiserver. This runtime uses four workers. kopf has no worker pool.
 
-Run: KUBEBUILDER_ASSETS=directory python test/bench/bench_kopf.py [objects]
+Run: make bench BENCH=kopf [ARGS="objects"]
 """
 
 import contextlib
 import os
-import subprocess
 import sys
 import threading
 import time
@@ -18,7 +17,8 @@ from pathlib import Path
 HERE = Path(__file__).parent
 sys.path.insert(0, str(HERE / "operators"))
 
-from observed.table import report  # noqa: E402
+from observed.cluster import child_processes  # noqa: E402
+from observed.table import BRIEF, report  # noqa: E402
 from widget import CRD, Widget  # noqa: E402
 
 from homelab_api.meta import KubeObject, ResourceInfo  # noqa: E402
@@ -30,7 +30,7 @@ from kube_sandbox.testing.backends import (  # noqa: E402
     real_control_plane,
 )
 
-OBJECTS = int(sys.argv[1]) if sys.argv[1:] else 2000
+OBJECTS = int(sys.argv[1]) if sys.argv[1:] else (100 if BRIEF else 2000)
 WORKERS = 4
 CREATORS = 4
 DEADLINE = 180.0
@@ -130,13 +130,13 @@ def prepare(client):
 
 def measure(script):
     """Return one operator's CPU seconds and elapsed seconds for all objects."""
-    with real_control_plane(Path(os.environ[ASSETS_ENV])) as plane:
+    with real_control_plane(Path(os.environ[ASSETS_ENV])) as plane, child_processes() as (_, children):
         kubeconfig = str(plane.kubeconfig)
         config = load_config(kubeconfig)
         clients = [Client(config, SystemClock()) for _ in range(CREATORS)]
         prepare(clients[0])
         command = [sys.executable, str(HERE / "operators" / script), kubeconfig, str(WORKERS)]
-        operator = subprocess.Popen(command, stdout=subprocess.DEVNULL)
+        operator = children.start_command("operator", command)
         watcher = Watcher(config)
         try:
             create(clients[0], ["warm-up"])
@@ -152,27 +152,15 @@ def measure(script):
             return cpu_seconds(operator.pid) - before, ended - started
         finally:
             watcher.close()
-            operator.terminate()
-            try:
-                operator.wait(20)
-            except subprocess.TimeoutExpired:
-                operator.kill()
-                operator.wait(20)
             for client in clients:
                 client.close()
 
 
 def main() -> None:
     """Measure both operators and report the bars."""
-    if not os.environ.get(ASSETS_ENV):
-        sys.exit(f"{ASSETS_ENV} is not set, but this benchmark needs a real API server. Run: make bench BENCH=kopf")
     cpu, elapsed = measure("ours.py")
     kopf_cpu, kopf_elapsed = measure("with_kopf.py")
     per_object = f"{cpu / OBJECTS * 1000:.2f} ms / {kopf_cpu / OBJECTS * 1000:.2f} ms"
     report(f"CPU per object, runtime / kopf ({per_object})", cpu / kopf_cpu, 0.6)
     title = f"end to end, runtime / kopf ({elapsed:.2f} s / {kopf_elapsed:.2f} s)"
     report(title, elapsed / kopf_elapsed, 1, strict=True)
-
-
-if __name__ == "__main__":
-    main()

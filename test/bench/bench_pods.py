@@ -1,6 +1,6 @@
 """Measure the memory and CPU time that the operator needs to watch 5,000 running pods for wake on demand.
 
-Run: KUBEBUILDER_ASSETS=directory python test/bench/bench_pods.py
+Run: make bench BENCH=pods
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 import yaml
 from observed.cluster import POOL_NAMESPACE, build_slot, real_cluster, until
-from observed.table import report
+from observed.table import BRIEF, report
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
@@ -29,14 +29,12 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.runtime import Client
 
-PODS = 5000
-NODES = 50
-APPS = 500
+PODS, NODES, APPS = (4, 2, 2) if BRIEF else (5000, 50, 500)
 MEMORY_BAR_MIB = 40
 CPU_BAR_PERCENT = 10
 REPLACED_PER_SECOND = 2
 CHURN_SECONDS = 30
-SETTLE_SECONDS = 5
+SETTLE_SECONDS = 0 if BRIEF else 5
 WAKE_ON_DEMAND = {"pods": "All", "idleTimeout": "1h"}
 POD = Template(json.dumps(yaml.safe_load(Path(__file__).with_name("running-pod.yaml").read_bytes())))
 
@@ -121,7 +119,3 @@ def main() -> None:
             relist(cluster)
         report_memory("after that and three more lists")
     print(f"load average: {os.getloadavg()[0]:.1f}")
-
-
-if __name__ == "__main__":
-    main()

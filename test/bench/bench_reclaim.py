@@ -1,6 +1,6 @@
 """Measure the time from the start of a program until the node is cordoned and 30 pod deletes are accepted.
 
-Run: python test/bench/bench_reclaim.py [runs]. Each run includes the real agent and the operator.
+Run: make bench BENCH=reclaim [ARGS="runs"]. Each run includes the real agent and the operator.
 """
 
 from __future__ import annotations
@@ -9,12 +9,10 @@ import contextlib
 import io
 import json
 import sys
-import tempfile
 import time
-from pathlib import Path
 
-from observed.cluster import POOL_NAMESPACE, ObservedCluster, until
-from observed.table import percentile, report
+from observed.cluster import POOL_NAMESPACE, ObservedCluster, child_processes, until
+from observed.table import BRIEF, percentile, report
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, Namespace, Pod, Secret
@@ -23,10 +21,9 @@ from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPha
 from homelab_autoscaler.cli.commands.reclaim import return_machine
 from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
 from homelab_simulation.demo import pool, workstation
-from homelab_simulation.demo.processes import ChildProcesses
 from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
 
-RUNS = 100
+RUNS = 1 if BRIEF else 100
 """With fewer than 100 runs, the p99 is the maximum."""
 PODS = 30
 MACHINE_ID = "3f2a9c1e77aa4f0b9a510d2c6f1be001"
@@ -48,8 +45,8 @@ sys.exit(main(sys.argv[1:]))
 def main() -> None:
     """Measure and report the bar."""
     runs = int(sys.argv[1]) if sys.argv[1:] else RUNS
-    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
-        seconds = ReclaimBenchmark(Path(name), children).measure(runs)
+    with child_processes() as (directory, children):
+        seconds = ReclaimBenchmark(directory, children).measure(runs)
     detection = "process events" if has_process_events() else "polling"
     title = f"reclaim until cordoned and {PODS} pod deletes, {detection}, p99 of {runs}"
     report(title, percentile(seconds, 99) * 1000, 500, "ms")
@@ -131,7 +128,3 @@ def has_process_events() -> bool:
     except EventsUnavailableError:
         return False
     return True
-
-
-if __name__ == "__main__":
-    main()

@@ -1,7 +1,7 @@
 """Send 20 first requests to the Ollama example while its GPU machine is off, draining or shutting down.
 
 The API server, the scheduler and the controller manager are real. The machines and KEDA are simulated.
-Run: KUBEBUILDER_ASSETS=directory python test/bench/bench_request.py
+Run: make bench BENCH=request
 """
 
 from __future__ import annotations
@@ -11,7 +11,8 @@ import logging
 import math
 import os
 import time
-from concurrent.futures import ProcessPoolExecutor
+import traceback
+from concurrent.futures import ProcessPoolExecutor, as_completed
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING
 import aiohttp
 import structlog
 from observed.cluster import real_cluster
-from observed.table import report
+from observed.table import BRIEF, report
 from request import manifests
 from request.cluster import DRIVER_SECONDS, TIMEOUT, State, ollama_cluster, until
 from request.scaler import scaler
@@ -157,7 +158,7 @@ async def run_cases(observed: ObservedCluster, setup: manifests.Setup) -> list[R
         ollama_cluster(observed, setup) as cluster,
         scaler(cluster.api, manifests.DEPLOYMENT, cluster.ollama_pods) as url,
     ):
-        for case in CASES:
+        for case in CASES[:1] if BRIEF else CASES:
             results.append(await run_case(cluster, url, case))
             print(f"{setup!s:29}{case.title:32}{describe(results[-1])}", flush=True)
     return results
@@ -166,15 +167,20 @@ async def run_cases(observed: ObservedCluster, setup: manifests.Setup) -> list[R
 def measure(setup: manifests.Setup) -> list[Result]:
     """Run all cases in a new cluster."""
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING))
-    with real_cluster() as observed:
-        return asyncio.run(run_cases(observed, setup))
+    try:
+        with real_cluster() as observed:
+            return asyncio.run(run_cases(observed, setup))
+    except Exception:  # noqa: BLE001 - an error that cannot be unpickled would arrive as BrokenProcessPool
+        raise RuntimeError(f"{setup}:\n{traceback.format_exc()}") from None
 
 
 def main() -> None:
     """Run the benchmark in two clusters at a time, and report the bars."""
     began_at = time.monotonic()
-    with ProcessPoolExecutor(2) as processes:
-        results = [result for batch in processes.map(measure, SETUPS) for result in batch]
+    processes = ProcessPoolExecutor(2)  # `with` would delay an error until all other clusters have finished.
+    batches = [processes.submit(measure, setup) for setup in (SETUPS[-1:] if BRIEF else SETUPS)]
+    results = [result for batch in as_completed(batches) for result in batch.result()]
+    processes.shutdown()
     print(f"{len(results)} first requests, load average: {os.getloadavg()[0]:.1f}")
     added = (result.added_seconds for result in results if result.added_seconds is not None)
     report("requests that arrived in another state", sum(not result.is_as_planned for result in results), 0)
@@ -183,7 +189,3 @@ def main() -> None:
     report("requests after which a machine stayed on", sum(not result.is_off_afterwards for result in results), 0)
     report("from off: most time added to the boot and the application's start", max(added, default=math.inf), 5, "s")
     report("duration of the benchmark", (time.monotonic() - began_at) / 60, 15, "min")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,7 +1,7 @@
 """Measure `helm --wait` for workloads that tolerate every taint, while three nodes are on and two kept Nodes are off.
 
 The API server, the scheduler, the controller manager and Helm are real.
-Run: KUBEBUILDER_ASSETS=directory PYTHONPATH=test/support python test/bench/bench_rollout.py
+Run: make bench BENCH=rollout
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import structlog
 from environments.release import HelmRelease, tolerant_workload
 from observed.cluster import POOL_NAMESPACE, build_slot, real_cluster, until
-from observed.table import report
+from observed.table import BRIEF, report
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-MACHINES = {"graceful": Behaviour(announce_shutdown=True), "abrupt": Behaviour()}
+TIMES = {"boot_seconds": 3, "stop_seconds": 1} if BRIEF else {}
+MACHINES = {"graceful": Behaviour(announce_shutdown=True, **TIMES), "abrupt": Behaviour(**TIMES)}
 """A graceful shutdown leaves a pending replacement pod on the Node. An abrupt one leaves the old pod."""
 HELM_TIMEOUT = 300
 POWER_OFF_BAR = 120
@@ -95,9 +96,10 @@ class RolloutCluster:
 def run_scenarios(cluster: ObservedCluster, room: MachineRoom) -> None:
     lab = RolloutCluster(cluster, room)
     agent, service = lab.release("agent"), lab.release("service")
-    lab.measure("install a DaemonSet", lambda: agent.install(workload("DaemonSet", 1)))
-    lab.measure("upgrade it", lambda: agent.upgrade(workload("DaemonSet", 2)))
-    lab.measure("roll it back", agent.roll_back)
+    if not BRIEF:
+        lab.measure("install a DaemonSet", lambda: agent.install(workload("DaemonSet", 1)))
+        lab.measure("upgrade it", lambda: agent.upgrade(workload("DaemonSet", 2)))
+        lab.measure("roll it back", agent.roll_back)
     pinned = workload("Deployment", 1, nodeSelector={names.LABEL_HOSTNAME: "abrupt"})
     lab.measure("install a Deployment on a Node that is off", lambda: service.install(pinned), stays_on="abrupt")
     print(f"load average: {os.getloadavg()[0]:.1f}")
@@ -116,7 +118,3 @@ def main() -> None:
         cluster.start_component("kube-scheduler")
         cluster.start_component("kube-controller-manager")
         asyncio.run(run(cluster))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,7 +1,7 @@
 """Measure the time from a pod being marked Unschedulable until a startup Job is unsuspended.
 
 One pool uses wake on demand, and the simulated Cluster Autoscaler scales a second one. The API server and the scheduler
-are real. Run: KUBEBUILDER_ASSETS=directory python test/bench/bench_wake.py
+are real. Run: make bench BENCH=wake
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from observed.cluster import GRPC_FLAGS, POOL_NAMESPACE, build_slot, real_cluster, until
-from observed.table import percentile, report
+from observed.table import BRIEF, percentile, report
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import Kind
 
 POOLS = {"demand": {"wakeOnDemand": {"pods": "All"}}, "scaled": {}}
-PODS = 20
+PODS = 1 if BRIEF else 20
 """Pods and machines in each pool. Each pod needs a machine of its own."""
 INTERVAL = 3.3
 """Seconds between two pods of a pool. Each pod waits for a whole batch window, and for another part of a scan."""
@@ -107,7 +107,3 @@ def main() -> None:
         print(f"{title}: median {percentile(seconds, 50):.2f} s, p95 {percentile(seconds, 95):.2f} s")
     print(f"load average: {os.getloadavg()[0]:.1f}")
     report("pod Unschedulable until Job unsuspended, wake on demand, p95", percentile(on_demand, 95), 1.5, "s")
-
-
-if __name__ == "__main__":
-    main()

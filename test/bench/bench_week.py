@@ -1,7 +1,7 @@
-"""Replay simulated weeks of workload, and compare the machine hours of wake on demand with a lower bound.
+"""Replay simulated weeks of workload, and measure which share of the possible saving wake on demand achieves.
 
-Run: PYTHONPATH=test/support python test/bench/bench_week.py [seed ...]. docs/reference/performance.md describes the
-method. The results do not depend on the speed of the computer.
+Run: make bench BENCH=week [ARGS="seed ..."]. docs/reference/performance.md describes the method.
+The results do not depend on the speed of the computer.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from itertools import combinations, pairwise
 from typing import TYPE_CHECKING
 
 import structlog
-from observed.table import percentile, report
+from observed.table import BRIEF, describe_saving, percentile, report
 from virtual.workload import DAY, HOUR, IDLE_TIMEOUT, MINUTE, WEEK, Machine, Task, cron, replay
 
 if TYPE_CHECKING:
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from virtual.workload import Replay
 
 RATIO_BAR = 1.15
+DURATION = 2 * HOUR if BRIEF else WEEK
 MACHINES = (
     Machine("mini-1", cpu=4, memory=16, boot_seconds=30),
     Machine("mini-2", cpu=4, memory=16, boot_seconds=30),
@@ -74,18 +75,18 @@ def can_hold(machines: Sequence[Machine], tasks: Sequence[Task]) -> bool:
     )
 
 
-def lower_bound(tasks: Sequence[Task], result: Replay | None = None) -> float:
+def ideal_hours(tasks: Sequence[Task], result: Replay | None = None, *, idle_timeout: int = IDLE_TIMEOUT) -> float:
     """Return the machine hours if machines boot instantly, and pods move between them freely and can be split.
 
     At each moment, this counts the fewest machines that could have held the tasks throughout the last idle timeout.
     With `result`, only the machines that were ready at that moment can be chosen.
     """
     boots = result.boots if result else ()
-    times = {at for task in tasks for at in (task.at, task.at + task.seconds, task.at + task.seconds + IDLE_TIMEOUT)}
+    times = {at for task in tasks for at in (task.at, task.at + task.seconds, task.at + task.seconds + idle_timeout)}
     times |= {at for boot in boots for at in (boot.ready, boot.released)}
     total = 0.0
-    for now, end in pairwise([*sorted(at for at in times if at < WEEK), WEEK]):
-        recent = [task for task in tasks if task.at <= now < task.at + task.seconds + IDLE_TIMEOUT]
+    for now, end in pairwise([*sorted(at for at in times if at < DURATION), DURATION]):
+        recent = [task for task in tasks if task.at <= now < task.at + task.seconds + idle_timeout]
         peaks = [[other for other in recent if other.at <= task.at < other.at + other.seconds] for task in recent]
         ready = {boot.machine for boot in boots if boot.ready <= now < boot.released}
         allowed = [machine for machine in MACHINES if result is None or machine.name in ready]
@@ -96,18 +97,18 @@ def lower_bound(tasks: Sequence[Task], result: Replay | None = None) -> float:
 
 
 def explain_gap(result: Replay) -> dict[str, float]:
-    """Return machine hours that start at the bound's assumptions and drop one after another."""
+    """Return machine hours that start at the assumptions of `ideal_hours` and drop one after another."""
     ran = [
-        (pod, replace(pod.task, at=pod.started, seconds=(pod.ended or WEEK) - pod.started))
+        (pod, replace(pod.task, at=pod.started, seconds=(pod.ended or DURATION) - pod.started))
         for pod in result.pods
         if pod.started is not None
     ]
     as_run = [task for _, task in ran]
     fixed_jobs = [task if task.is_service else replace(task, pinned_to=pod.machine) for pod, task in ran]
     return {
-        "pods start late": lower_bound(as_run),
-        "fewer, larger machines would have been enough": lower_bound(as_run, result),
-        "Jobs stay where the scheduler put them": lower_bound(fixed_jobs, result),
+        "pods start late": ideal_hours(as_run),
+        "fewer, larger machines would have been enough": ideal_hours(as_run, result),
+        "Jobs stay where the scheduler put them": ideal_hours(fixed_jobs, result),
         "Deployments are moved late, releases wait": sum(boot.released - boot.ready for boot in result.boots) / HOUR,
         "booting and shutting down": machine_hours(result),
     }
@@ -118,7 +119,7 @@ def machine_hours(result: Replay) -> float:
     return sum(boot.off - boot.on for boot in result.boots) / HOUR
 
 
-def print_row(title: str, hours: float, boots: int | str, waits: Sequence[float]) -> None:
+def print_row(title: str, hours: float, boots: int, waits: Sequence[float]) -> None:
     """Print the figures of one policy."""
     median, p95, longest = (percentile(waits, percent) for percent in (50, 95, 100))
     waiting = f"median {median:.0f} s, p95 {p95:.0f} s, max {longest:.0f} s"
@@ -127,21 +128,23 @@ def print_row(title: str, hours: float, boots: int | str, waits: Sequence[float]
 
 def measure(seed: int) -> None:
     """Replay one week with each policy and report the results."""
-    tasks = list(generate_week(seed))
-    always_on, on_demand = (replay(MACHINES, tasks, WEEK, always_on=flag) for flag in (True, False))
+    tasks = [task for task in generate_week(seed) if task.at < DURATION]
+    always_on, on_demand = (replay(MACHINES, tasks, DURATION, always_on=flag) for flag in (True, False))
     print(f"week {seed}: {len(tasks)} pods on {len(MACHINES)} machines")
+    bound, ideal = ideal_hours(tasks, idle_timeout=0), ideal_hours(tasks)
+    print(describe_saving(machine_hours(on_demand), always_on=machine_hours(always_on), bound=bound, ideal=ideal))
     for title, result in (("always on", always_on), ("wake on demand", on_demand)):
-        waits = [(pod.started or pod.ended or WEEK) - pod.created for pod in result.pods]
+        waits = [(pod.started or pod.ended or DURATION) - pod.created for pod in result.pods]
         print_row(title, machine_hours(result), sum(boot.on > 0 for boot in result.boots), waits)
-    bound = previous = lower_bound(tasks)
-    print_row("lower bound", bound, "-", [0])
+    print("  hours above the ideal with idle timeout:")
+    previous = ideal
     for cause, hours in explain_gap(on_demand).items():
-        print(f"    {hours - previous:+6.1f} h {(hours - previous) / bound:+7.1%}  {cause}")
+        print(f"    {hours - previous:+6.1f} h {(hours - previous) / ideal:+7.1%}  {cause}")
         previous = hours
-    report(f"machine hours / lower bound, week {seed}", machine_hours(on_demand) / bound, RATIO_BAR)
+    report(f"machine hours / ideal with idle timeout, week {seed}", machine_hours(on_demand) / ideal, RATIO_BAR)
 
 
-if __name__ == "__main__":
+def main() -> None:
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING))
     for argument in sys.argv[1:] or ["1"]:
         measure(int(argument))

@@ -107,6 +107,12 @@ class Workload:
             (day + rng.randrange(DAY - HOUR), name) for day in cron(DAY, self.seconds) for name in DAEMON_SETS
         ]
 
+    def truncate(self, seconds: int) -> None:
+        """End the workload early. The reboot moves to the middle."""
+        self.seconds, self.reboot = seconds, (seconds // 2, self.reboot[1])
+        for events in (self.runs, self.rollouts, self.daemon_set_rollouts):
+            events[:] = [event for event in events if event[0] < seconds]
+
     def _services(self) -> list[App]:
         rng = self._rng
         # With any seed, the applications fill about 54% of the small nodes' memory. Eight of them request nothing.
@@ -155,15 +161,16 @@ class Workload:
                 seconds = self._minutes(3, 15)
                 yield push, App(f"{name}-{push}", "Job", requests, has_empty_dir=True, machine=machine, seconds=seconds)
 
-    def ideal_periods(self, machine: str) -> list[tuple[int, int]]:
+    def ideal_periods(self, machine: str, *, with_timeouts: bool) -> list[tuple[int, int]]:
         """Return the periods with the least total time in which the machine can be on.
 
-        A period starts when work arrives, and includes the boot, the work, the idle timeout and the shutdown. A
-        DaemonSet rollout takes only its settle time, and has no idle timeout. Every way to split the work into such
-        periods is considered.
+        A period starts when work arrives, and includes the boot, the work and the shutdown. `with_timeouts` adds the
+        operator's own waits: the idle timeout after work, and the settle time after a DaemonSet rollout. Every way to
+        split the work into such periods is considered.
         """
-        runs = [(at, app.seconds + IDLE_TIMEOUT) for at, app in self.runs if app.machine == machine]
-        runs += [(at, _SETTLE_SECONDS) for at, _ in self.daemon_set_rollouts if machine == KEPT]
+        idle, settle = (IDLE_TIMEOUT, _SETTLE_SECONDS) if with_timeouts else (0, 0)
+        runs = [(at, app.seconds + idle) for at, app in self.runs if app.machine == machine]
+        runs += [(at, settle) for at, _ in self.daemon_set_rollouts if machine == KEPT]
         runs.sort()
 
         def period(group: Sequence[tuple[int, int]]) -> tuple[int, int]:

@@ -191,14 +191,24 @@ class ObservedCluster:
 
 
 @contextmanager
+def child_processes() -> Iterator[tuple[Path, ChildProcesses]]:
+    """Yield a directory and the processes that log to it. Fail if one has exited, and add their logs to any error."""
+    with tempfile.TemporaryDirectory(prefix="bench-") as name, ChildProcesses(Path(name)) as children:
+        try:
+            yield Path(name), children
+        except Exception as error:
+            for log in sorted(Path(name).glob("*.log")):
+                error.add_note(f"The end of {log.name}:\n{log.read_text(errors='replace')[-2000:]}")
+            raise
+        finally:
+            children.check()
+
+
+@contextmanager
 def real_cluster() -> Iterator[ObservedCluster]:
     """Run the etcd and kube-apiserver of KUBEBUILDER_ASSETS, without the other components."""
-    with (
-        tempfile.TemporaryDirectory(prefix="bench-") as name,
-        real_api_server(Path(os.environ[ASSETS_ENV])) as server,
-        ChildProcesses(Path(name)) as children,
-    ):
-        cluster = ObservedCluster(Path(name), children)
+    with real_api_server(Path(os.environ[ASSETS_ENV])) as server, child_processes() as (directory, children):
+        cluster = ObservedCluster(directory, children)
         cluster.connect(server.kubeconfig)
         yield cluster
 
@@ -219,9 +229,9 @@ def write_time(write: JsonObject) -> float:
 
 
 def until(reached: Callable[[], bool], within: float = 120.0, *, every: float = 0.02) -> None:
-    """Poll until `reached` returns true. Exit after `within` seconds."""
+    """Poll until `reached` returns true. Raise TimeoutError after `within` seconds."""
     end = time.monotonic() + within
     while not reached():
         if time.monotonic() > end:
-            sys.exit("the benchmark timed out; is the computer busy?")
+            raise TimeoutError(f"the condition was not reached within {within:g} s")
         time.sleep(every)

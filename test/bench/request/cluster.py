@@ -183,7 +183,6 @@ async def ollama_cluster(observed: ObservedCluster, setup: manifests.Setup) -> A
         await until(lambda: cluster.gpu_ready_at and all(map(cluster.is_ready, manifests.MACHINES)))
         await cluster.create(*manifests.pool_objects(room.url))
         if not await until(lambda: cluster.state() is State.OFF, within=180):
-            observed.children.check()
             raise TimeoutError(f"{setup}: the new machines were not powered off")
         yield cluster
         cluster.stop()

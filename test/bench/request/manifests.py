@@ -60,7 +60,6 @@ def _object(api_version: str, kind: str, name: str, spec: JsonObject, **metadata
 def pool_objects(bmc: str) -> list[JsonObject]:
     """Return the example's pool, with slots that use the Redfish server at `bmc`."""
     group = next(yaml.safe_load_all((EXAMPLE / "pool.yaml").read_text()))
-    group["metadata"]["namespace"] = POOL_NAMESPACE
     group["spec"]["wakeOnDemand"]["idleTimeout"] = IDLE_TIMEOUT
     bodies = [group, pool.credentials()]
     for number, machine in enumerate(MACHINES, 1):
@@ -68,6 +67,8 @@ def pool_objects(bmc: str) -> list[JsonObject]:
         slot["metadata"]["name"] = machine
         slot["spec"] |= {"kubernetesNodeName": machine, "power": pool.power(machine, bmc)}
         bodies.append(slot)
+    for body in bodies:
+        body["metadata"]["namespace"] = POOL_NAMESPACE
     return bodies
 
 
