@@ -78,6 +78,7 @@ test-all: ## Run all suites that need no container engine (needs root and microm
 	$(MAKE) --no-print-directory parallel-checks SAMPLE= PARTNERS=partners SCENARIOS='cluster and not kubelet' \
 		CHECKS="test-cluster test-partners test-security test-home-assistant test-chart test-runtime test-monitoring \
 		test-web-ui test-kinds test-scheduler test-newest-python fuzz" || failed=1; \
+	$(MAKE) --no-print-directory bench BRIEF=1 ARGS= || failed=1; \
 	exit $$failed
 
 .PHONY: faults
@@ -85,7 +86,8 @@ faults: $(TEST_ENV) ## Run the scenarios with crashes, API errors and races (ARG
 	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python -m harness.faults.campaign $(ARGS)
 
 # With exec, the SIGTERM that make forwards reaches the script, which then cleans up.
-RUN_OFFLINE = exec $(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" hack/kind/offline/run.sh $(BIN)/python
+RUN_OFFLINE = exec $(AS_ROOT) env PATH="$$PATH" OFFLINE_CACHE="$(OFFLINE_CACHE)" KVM="$(KVM)" \
+	hack/kind/offline/run.sh $(BIN)/python
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
@@ -98,7 +100,7 @@ else
 endif
 
 .PHONY: e2e-vm
-e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend"; needs root and micromamba)
+e2e-vm: $(TEST_ENV) ## Run the end-to-end tests on a QEMU virtual machine (ARGS="-k suspend", KVM=0 to emulate; needs root and micromamba)
 	@$(RUN_OFFLINE) --vm $(ARGS)
 
 # mypy reads the type annotations of the libraries that the operator and the examples import.
@@ -343,10 +345,8 @@ BENCH ?= cli kopf reclaim fleet wake pods request rollout week home
 
 .PHONY: bench
 bench: $(TEST_ENV) $(if $(filter kopf wake pods request rollout,$(BENCH)),real-server) $(if $(filter rollout,$(BENCH)),helm) ## Measure the bars of docs/reference/performance.md (BENCH=fleet ARGS=100; needs micromamba)
-	@failed=0; for name in $(BENCH); do \
-		KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
-			$(BIN)/python test/bench/bench_$$name.py $(ARGS) || failed=1; \
-	done; exit $$failed
+	@exec env KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} PYTHONPATH=test/support PATH="$(HELM)/bin:$$PATH" \
+		BRIEF=$(BRIEF) $(BIN)/python test/bench/run.py "$(BENCH)" $(ARGS)
 
 # Run an external API server test suite against the sandbox (CONFORMANCE=directory).
 .PHONY: conformance
