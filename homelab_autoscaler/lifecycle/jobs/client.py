@@ -133,7 +133,7 @@ class JobClient:
 
         The patch has no resourceVersion, because the Job controller writes a condition right after the create and would
         almost always cause a conflict. Instead it tests that the Job has the same UID, is not terminating, is still
-        suspended and has unchanged template annotations.
+        suspended and has the same generation, which every change to its spec increases.
 
         The token identifies the leader and the requester. The same patch writes it into the pod template, which is
         immutable while the Job runs. If someone suspends the Job again, only the token shows that the Job may have sent
@@ -151,7 +151,7 @@ class JobClient:
                 {"op": "test", "path": "/metadata/uid", "value": job.uid},
                 {"op": "test", "path": "/metadata/deletionTimestamp", "value": None},
                 {"op": "test", "path": "/spec/suspend", "value": True},
-                {"op": "test", "path": "/spec/template/metadata/annotations", "value": _raw_template_annotations(job)},
+                {"op": "test", "path": "/metadata/generation", "value": job.metadata.generation},
                 {"op": "add", "path": "/spec/template/metadata/annotations", "value": annotations},
                 {"op": "replace", "path": "/spec/suspend", "value": False},
             ]
@@ -242,15 +242,10 @@ class JobClient:
             return
 
 
-def _raw_template_annotations(job: Job) -> object:
-    """Return the pod template's annotations exactly as stored, or None if there are none."""
-    metadata = job.spec.template.get("metadata")
-    return metadata.get("annotations") if isinstance(metadata, dict) else None
-
-
 def template_annotations(job: Job) -> dict[str, str]:
     """Return the annotations of the Job's pod template."""
-    raw = _raw_template_annotations(job)
+    metadata = job.spec.template.get("metadata")
+    raw = metadata.get("annotations") if isinstance(metadata, dict) else None
     return {str(key): str(value) for key, value in raw.items()} if isinstance(raw, dict) else {}
 
 

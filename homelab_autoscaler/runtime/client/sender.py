@@ -92,6 +92,16 @@ def _is_retriable(error: ApiError, *, repeatable: bool) -> bool:
     return False
 
 
+def _encode(body: object, content_type: str) -> bytes:
+    data = orjson.dumps(body)
+    if content_type == JsonPatch.content_type:
+        # kube-apiserver compares the value of a `test` operation as JSON text, so the escaping must be that of Go.
+        # Since Go 1.22, and so since Kubernetes 1.30, only these characters differ.
+        for char in "&<>\u2028\u2029":
+            data = data.replace(char.encode(), b"\\u%04x" % ord(char))
+    return data
+
+
 class Sender:
     """Sends requests with retries. Thread-safe. `Client` describes the arguments.
 
@@ -142,7 +152,7 @@ class Sender:
         """
         for check in self.request_checks:
             check(request_info, body)
-        data = None if body is None else orjson.dumps(body)
+        data = None if body is None else _encode(body, content_type)
         max_body = _MAX_DELETE_RESPONSE if method == "DELETE" else MAX_BUFFERED_BYTES
         try:
             reply = self._send(method, target, data, content_type, max_body, repeatable=repeatable)

@@ -64,7 +64,7 @@ class WritesHavePreconditions(Monitor):
         if isinstance(body, list):
             tested = {step["path"] for step in body if step["op"] == "test"}
             unsuspends = any(step["op"] == "replace" and step["path"] == "/spec/suspend" for step in body)
-            needed = {"/metadata/uid", "/metadata/deletionTimestamp", "/spec/suspend"}
+            needed = {"/metadata/uid", "/metadata/generation", "/metadata/deletionTimestamp", "/spec/suspend"}
             return "an unsuspend without all required tests" if unsuspends and not needed <= tested else ""
         metadata = body.get("metadata") or {}
         if "finalizers" in metadata and not metadata.get("resourceVersion"):
