@@ -258,12 +258,12 @@ chosen-server: $(TEST_ENV)
 	@test -n "$$KUBEBUILDER_ASSETS" -o -x $(CHOSEN)/bin/kube-apiserver || \
 		$(CONDA) $(CHOSEN) --no-deps kubernetes-server=$(KUBERNETES) etcd=3.4.16
 
-# Install the CRDs on the oldest supported kube-apiserver (needs micromamba).
+# Test the CRDs and conditional writes on the oldest supported kube-apiserver (needs micromamba).
 .PHONY: test-kinds
 test-kinds: chosen-server
 	@$(ON_CHOSEN) test/integration/api/test_upstream_homelab.py test/integration/api/test_upstream_five_spot.py \
 		test/integration/api/test_crd_round_trip.py test/integration/kubernetes/test_fixtures.py \
-		test/faults/schedules/test_schedule_provider_on_any_control_plane.py
+		test/integration/api/test_conditional_writes.py test/faults/schedules/test_schedule_provider_on_any_control_plane.py
 
 IMAGE_ARCHIVE := dist/image.tar
 IMAGE_TESTS = $(AS_ROOT) env PATH="$$PATH:/usr/sbin:/sbin" IMAGE_ARCHIVE=$(IMAGE_ARCHIVE) IMAGE_FLAGS="$(IMAGE_FLAGS)" \

@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.handlers.context import ApiCall, ServerState
     from kube_sandbox.apiserver.handlers.options import WriteOptions
     from kube_sandbox.apiserver.handlers.write import UpdateFunc
-    from kube_sandbox.apiserver.registry.resources import Resource
     from kube_sandbox.apiserver.schema.shape import Shape
 
 MERGE_PATCH = "application/merge-patch+json"
@@ -89,7 +88,7 @@ def patch_update_func(call: ApiCall, media_type: str, options: WriteOptions) -> 
     def update(old: JsonObject | None) -> tuple[JsonObject, FieldOwners | None]:
         if old is None:
             raise not_found(resource.plural, resource.group, call.target.name)
-        patched = _patch_object(media_type, old, patch, resource)
+        patched = _patch_object(media_type, old, patch, call)
         patched_json = request_object.to_compact_json(patched)
         try:
             _check_top_level_types(patched)
@@ -112,14 +111,14 @@ def _invalid_patch_error(value: str, message: str) -> ApiStatusError:
     return invalid(kind="", group="", name="", causes=[cause])
 
 
-def _patch_object(media_type: str, old: JsonObject, patch: Any, resource: Resource) -> JsonObject:
+def _patch_object(media_type: str, old: JsonObject, patch: Any, call: ApiCall) -> JsonObject:
     try:
         if media_type == JSON_PATCH:
-            patched = json_patch.apply(old, patch)
+            patched = json_patch.apply_request(old, patch, call.request.body)
         elif media_type == MERGE_PATCH:
             patched = merge_patch.merge(old, patch)
         else:
-            patched = strategic_patch.apply(old, patch, resource.shape)
+            patched = strategic_patch.apply(old, patch, call.resource.shape)
     except json_patch.JsonPatchError:
         raise failure(
             422, "Invalid", "the server rejected our request due to an error in our request", details={}
@@ -235,10 +234,7 @@ def _last_applied(config: JsonObject) -> str:
     """Return the last-applied-configuration value that keeps client-side apply working after a server-side apply."""
     stripped = _copy(config)
     (stripped["metadata"].get("annotations") or {}).pop(managed_fields.LAST_APPLIED_ANNOTATION, None)
-    text = orjson.dumps(stripped, option=orjson.OPT_SORT_KEYS).decode()
-    # Escape the same characters as Go's JSON encoder.
-    for char in "<>&\u2028\u2029":
-        text = text.replace(char, f"\\u{ord(char):04x}")
+    text = json_patch.escape_like_go(orjson.dumps(stripped, option=orjson.OPT_SORT_KEYS)).decode()
     return f"{text}\n"
 
 

@@ -66,7 +66,7 @@ class SubresourceHandler:
             current = self._to_scale(call, parent)
             try:
                 requested = (
-                    json_patch.apply(current, patch)
+                    json_patch.apply_request(current, patch, call.request.body)
                     if patch_format == JSON_PATCH
                     else merge_patch.merge(current, patch)
                 )

@@ -3,13 +3,45 @@
 from __future__ import annotations
 
 import copy
+import re
 from typing import Any
 
+import orjson
+
 _MAX_OPERATIONS = 10_000
+_STRING = re.compile(rb'("(?:[^"\\]|\\.)*+")(\s*:)?')
+"""A string in valid JSON. The second group matches if it is a key."""
 
 
 class JsonPatchError(ValueError):
     """A JSON patch cannot be applied, for example because a test failed or a path does not exist."""
+
+
+def apply_request(document: Any, operations: Any, body: bytes) -> Any:
+    """Like `apply`, but a `test` also fails for an equal string that is escaped differently in the request's `body`.
+
+    kube-apiserver decodes keys and paths, but compares values as JSON text. See `lazyNode.equal` in
+    https://github.com/evanphx/json-patch/blob/v4.12.0/patch.go.
+    """
+    stored = orjson.dumps(document)
+    patched = apply(document, operations)
+    if b"\\" in escape_like_go(body):
+        pairs = zip(operations, _parse_keeping_escapes(body), strict=True)
+        escaped = [{**operation, "value": raw.get("value")} for operation, raw in pairs]
+        apply(_parse_keeping_escapes(escape_like_go(stored)), escaped)
+    return patched
+
+
+def escape_like_go(data: bytes) -> bytes:
+    """Escape the characters of a JSON text that Go's encoder escapes and orjson does not."""
+    for char in "<>&\u2028\u2029":
+        data = data.replace(char.encode(), b"\\u%04x" % ord(char))
+    return data
+
+
+def _parse_keeping_escapes(data: bytes) -> Any:
+    """Parse JSON, but return each string value as it is written."""
+    return orjson.loads(_STRING.sub(lambda match: match[0] if match[2] else orjson.dumps(match[1].decode()), data))
 
 
 def apply(document: Any, operations: Any) -> Any:
