@@ -20,7 +20,7 @@ import structlog
 from homelab_api.conditions import find_condition, new_condition
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, keeps_failing, retry_delay
 from homelab_autoscaler.lifecycle.slot_objects import claim_if_responsible
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import find_owning_claim
@@ -92,7 +92,7 @@ class DenialReporter:
                 needs_retry |= self._write_or_request_retry(
                     partial(self._deps.claim_status.set_conditions, claim, change)
                 )
-        return _MIN_RETRY_DELAY if needs_retry else None
+        return retry_delay(_MIN_RETRY_DELAY) if needs_retry else None
 
     def _condition_update(self, existing: Condition | None, oldest: ApiDenial | None, message: str) -> Condition | None:
         """Return the condition to write, or None if `existing` can stay. `oldest` is the oldest denial."""
@@ -182,7 +182,7 @@ class DenialReportingReconciler:
         try:
             return self._inner.reconcile(request)
         except ApiError as error:
-            if not is_persistent_error(error):
+            if not keeps_failing(error):
                 raise
             log.warning(
                 "reconcile stopped by an API denial", controller=self._controller, object=str(request), error=str(error)

@@ -18,7 +18,7 @@ from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, keeps_failing
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status import wording
@@ -69,7 +69,7 @@ class GroupReconciler:
                 if should_stop:
                     return Result()
         except ApiError as error:
-            if not is_persistent_error(error):
+            if not keeps_failing(error):
                 raise
             # Update the status anyway, because its RequestDenied condition reports the denial.
             log.warning("API server denied the finalizer update of a Group", group=group.name, error=str(error))

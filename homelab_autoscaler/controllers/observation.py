@@ -15,6 +15,7 @@ from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.energy.accounting import power_unknown_since
+from homelab_autoscaler.lifecycle.api_denials import retry_delay
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
@@ -53,7 +54,7 @@ class ObservationReconciler:
             return Result()
         # Another writer changed the slot first, which usually triggers another reconcile. Requeue anyway, because this
         # controller has no periodic resync.
-        return Result(requeue_after=self._deps.settings.requeue_delay)
+        return Result(requeue_after=retry_delay(self._deps.settings.requeue_delay))
 
     def _conditions(self, snapshot: SlotSnapshot) -> list[Condition]:
         changes = [*conditions.node_conditions(snapshot), conditions.autoscaler_condition(snapshot)]

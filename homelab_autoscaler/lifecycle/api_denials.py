@@ -8,6 +8,9 @@ controllers show it as a condition and an event. It is removed in one of three w
   whether the denial still applies calls one of the `keep_` methods to prevent this.
 - It belongs to no object and has not recurred for a while (`visible_denials`).
 
+A write that keeps failing with a normally transient error, such as a conflict, is reported like a denial. Its caller
+still gets the original error, because a conflict can mean that a decision is out of date. See `retry_delay`.
+
 Denials are not an input of the decision table. They only limit retries and supply the server's message. They are kept
 in memory, so after a restart each request is tried once more.
 
@@ -31,9 +34,11 @@ from homelab_autoscaler.runtime.errors import (
     DeadlineExceededError,
     DeniedError,
     ForbiddenError,
+    InternalServerError,
     InvalidError,
     KindNotServedError,
     NotFoundError,
+    PatchTestError,
     TooLargeError,
 )
 
@@ -48,6 +53,11 @@ if TYPE_CHECKING:
 
 _WEBHOOK_GRACE_SECONDS: Final = 30.0
 """How long a webhook must be unreachable before it is reported. A shorter outage is probably a restart."""
+_FAILING_WRITE_COUNT: Final = 10
+_FAILING_WRITE_SECONDS: Final = 30.0
+"""A write is reported once it has failed that many times in a row, and for this long."""
+_FAILING_WRITE_MAX_BACKOFF: Final = 60.0
+"""Shorter than for a denial, because the failure can end without a user's help."""
 _WARMUP_SECONDS: Final = 60.0
 """How long a new process needs to rediscover the denials that its predecessor knew."""
 _GLOBAL_EXPIRY_SECONDS: Final = 90.0
@@ -98,6 +108,7 @@ _UNSUSPEND_JOB: Final = _RequestKey(
 )
 """The operator's patch that unsuspends a lifecycle Job. Any other patch of a Job has the same key."""
 _WEBHOOK_UNREACHABLE: Final = "WebhookUnreachable"
+_WRITE_FAILING: Final = "WriteFailing"
 _FIXES: Final = {
     "AdmissionDenied": "Exempt the operator's requests from that webhook or policy",
     "Forbidden": "If a permission is missing, restore the operator's RBAC roles with `helm upgrade` or Kustomize",
@@ -105,6 +116,7 @@ _FIXES: Final = {
     "PodDenied": "Change the slot's pod spec, or the policy or quota that denies the pod",
     "QuotaExceeded": "Raise the ResourceQuota of the namespace",
     _WEBHOOK_UNREACHABLE: "Check the pods and the Service of that webhook",
+    _WRITE_FAILING: "Check the API server's log, and whether a webhook or another controller keeps changing the object",
 }
 """What a user can do about a denial, by reason. For the other reasons, only the API server's message helps."""
 
@@ -145,12 +157,24 @@ class ApiDenial:
         return f"{message.removesuffix('.')}. {_FIXES[self.reason]}" if self.reason in _FIXES else message
 
 
+class _FailureStreak(NamedTuple):
+    """Consecutive failures of one write. The times are monotonic."""
+
+    first: float
+    last: float
+    failures: int
+    controller: str
+
+
 class _Reconcile(NamedTuple):
     """The reconcile that is running in this thread, and the denials that it repeated or asked to keep."""
 
+    registry: ApiDenials
     denial_key: DenialKey
     controller: str
     still_denied: set[_RequestKey]
+    backoffs: list[float]
+    """Seconds until the retry of each write that keeps failing."""
 
 
 _current_reconcile: ContextVar[_Reconcile | None] = ContextVar("current_reconcile", default=None)
@@ -174,6 +198,7 @@ class ApiDenials:
         self._max_backoff = max_backoff
         self._lock = threading.Lock()
         self._by_key: dict[DenialKey, dict[_RequestKey, ApiDenial]] = {}
+        self._streaks: dict[tuple[DenialKey, _RequestKey], _FailureStreak] = {}
         self._started_at = clock.monotonic()
         self.on_change: Callable[[DenialKey], None] = lambda _: None
 
@@ -187,25 +212,44 @@ class ApiDenials:
         denial_key = GLOBAL_KEY if reconcile is None else reconcile.denial_key
         request_key = _request_key(request)
         if error is None:
+            with self._lock:
+                self._streaks.pop((denial_key, request_key), None)
             if denial_key in self._by_key:
                 self._record_success(denial_key, request_key)
             return
-        if not _should_track(request, error):
+        if _should_track(request, error):
+            reason = denial_reason(error)
+        elif reconcile is not None and _is_failed_write(request, error) and self._count_failure(reconcile, request_key):
+            reason = _WRITE_FAILING
+        else:
             return
         if reconcile is not None:
             reconcile.still_denied.add(request_key)
         subresource = f"/{request.subresource}" if request.subresource else ""
         description = f"{request.verb} {request.kind.resource.kind}{subresource} {request.name}".rstrip()
         controller = "" if reconcile is None else reconcile.controller
-        self._record_denial(
+        denial = self._record_denial(
             denial_key,
             request_key,
             description=description,
-            reason=denial_reason(error),
+            reason=reason,
             message=error.message,
             controller=controller,
             namespace=request.namespace,
         )
+        if reconcile is not None and reason == _WRITE_FAILING:
+            reconcile.backoffs.append((denial.retry_at - self._clock.now()).total_seconds())
+
+    def _count_failure(self, reconcile: _Reconcile, request_key: _RequestKey) -> bool:
+        """Count a failed write, and return whether it has failed for too long to be a race."""
+        reconcile.still_denied.add(request_key)
+        now, key = self._clock.monotonic(), (reconcile.denial_key, request_key)
+        expired_before = now - 2 * self._max_backoff  # A write that is still needed is repeated at each resync.
+        with self._lock:
+            self._streaks = {other: streak for other, streak in self._streaks.items() if streak.last >= expired_before}
+            first, _, failures, _ = self._streaks.get(key, (now, now, 0, ""))
+            self._streaks[key] = _FailureStreak(first, now, failures + 1, reconcile.controller)
+        return failures + 1 >= _FAILING_WRITE_COUNT and now - first >= _FAILING_WRITE_SECONDS
 
     def _record_success(self, denial_key: DenialKey, request_key: _RequestKey) -> None:
         """Remove the denials that a successful request disproves.
@@ -305,20 +349,25 @@ class ApiDenials:
         message: str,
         controller: str = "",
         namespace: str = "",
-    ) -> None:
+    ) -> ApiDenial:
         now = self._clock.now()
         with self._lock:
             denials = self._by_key.setdefault(denial_key, {})
             previous = denials.get(request_key)
+            is_failing_write = reason == _WRITE_FAILING
+            if is_failing_write and previous is not None and now < previous.retry_at:
+                return previous  # A watch event caused an early retry, which must not increase the backoff.
             count = previous.count + 1 if previous else 1
             was_blocking = previous is not None and previous.blocks_jobs
-            blocks_jobs = request_key in {_CREATE_POD, _UNSUSPEND_JOB} or was_blocking
+            blocks_jobs = not is_failing_write and (request_key in {_CREATE_POD, _UNSUSPEND_JOB} or was_blocking)
             doublings = min(count - 1, _MAX_BACKOFF_DOUBLINGS)
             backoff = min(self._max_backoff, self._initial_backoff * 2.0**doublings)
             if blocks_jobs:
                 backoff = self._max_backoff
+            elif is_failing_write:
+                backoff = min(backoff, _FAILING_WRITE_MAX_BACKOFF)
             since = previous.since if previous else now
-            denials[request_key] = ApiDenial(
+            denial = denials[request_key] = ApiDenial(
                 request=description,
                 reason=reason,
                 message=sanitize_message(message, _MAX_MESSAGE_LENGTH),
@@ -331,11 +380,13 @@ class ApiDenials:
                 namespace=namespace,
             )
         self.on_change(denial_key)
+        return denial
 
     def clear(self) -> None:
         """Forget all denials, as a restart does."""
         with self._lock:
             self._by_key.clear()
+            self._streaks.clear()
 
     def forget_before(self, denial_key: DenialKey, at: datetime) -> None:
         """Remove the key's denials that began before `at`."""
@@ -360,6 +411,7 @@ class ApiDenials:
         Another controller's denial stays until its retry time plus the maximum backoff. If that controller has not
         retried by then, the object is gone or the operation is over.
         """
+        self._end_streaks(reconcile)
         if reconcile.denial_key not in self._by_key:
             return
         now = self._clock.now()
@@ -373,6 +425,16 @@ class ApiDenials:
             return denial.retry_at <= stale_before
 
         self._remove_matching(reconcile.denial_key, is_obsolete)
+
+    def _end_streaks(self, reconcile: _Reconcile) -> None:
+        """Forget the failures of writes that the controller no longer makes."""
+        if reconcile.denial_key == GLOBAL_KEY:
+            return  # The controllers that plan for all pools are throttled, so they skip writes that are still needed.
+        with self._lock:
+            for (denial_key, request_key), streak in list(self._streaks.items()):
+                is_own = (denial_key, streak.controller) == (reconcile.denial_key, reconcile.controller)
+                if is_own and request_key not in reconcile.still_denied:
+                    del self._streaks[denial_key, request_key]
 
     def visible_denials(self, denial_key: DenialKey) -> tuple[ApiDenial, ...]:
         """Return the key's visible denials, oldest first. For `GLOBAL_KEY`, first remove those that have expired."""
@@ -428,8 +490,7 @@ class DenialContext:
     """The context manager returned by `ApiDenials.tracking`."""
 
     def __init__(self, registry: ApiDenials, denial_key: DenialKey, controller: str) -> None:
-        self._registry = registry
-        self._reconcile = _Reconcile(denial_key, controller, still_denied=set())
+        self._reconcile = _Reconcile(registry, denial_key, controller, still_denied=set(), backoffs=[])
 
     def __enter__(self) -> Self:
         self._token: Token[_Reconcile | None] = _current_reconcile.set(self._reconcile)
@@ -438,12 +499,30 @@ class DenialContext:
     def __exit__(self, exc_type: type[BaseException] | None, *_: object) -> None:
         _current_reconcile.reset(self._token)
         if exc_type is None:
-            self._registry.finish_reconcile(self._reconcile)
+            self._reconcile.registry.finish_reconcile(self._reconcile)
 
 
 def is_persistent_error(error: ApiError) -> bool:
     """Return whether an immediate retry is pointless: the request was denied or a webhook is unreachable."""
     return error.refused or error.webhook_unreachable
+
+
+def observe_failing_writes(request: RequestInfo, error: ApiError | None) -> None:
+    """Track the failing writes of the running reconcile. Register this on the client of another cluster."""
+    reconcile = _current_reconcile.get()
+    if reconcile is not None and (error is None or _is_failed_write(request, error)):
+        reconcile.registry.observe(request, error)
+
+
+def retry_delay(seconds: float) -> float:
+    """Return `seconds`, or a longer backoff if the running reconcile has made a write that keeps failing."""
+    reconcile = _current_reconcile.get()
+    return seconds if reconcile is None else max(seconds, min(reconcile.backoffs, default=0.0))
+
+
+def keeps_failing(error: ApiError) -> bool:
+    """Return whether the error is persistent, or the running reconcile has made a write that keeps failing."""
+    return is_persistent_error(error) or retry_delay(0.0) > 0.0
 
 
 def denial_reason(error: ApiError) -> str:
@@ -469,6 +548,10 @@ def _should_track(request: RequestInfo, error: ApiError) -> bool:
     # For reads, only missing permissions and unserved kinds count. An older API server rejects a field selector that it
     # does not know with 400, which is not a denial.
     return not request.is_read or isinstance(error, ForbiddenError | KindNotServedError)
+
+
+def _is_failed_write(request: RequestInfo, error: ApiError) -> bool:
+    return not request.is_read and isinstance(error, ConflictError | PatchTestError | InternalServerError)
 
 
 def _request_key(request: RequestInfo) -> _RequestKey:

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.status import ClaimStatusWriter
-from homelab_autoscaler.lifecycle.api_denials import ApiDenials
+from homelab_autoscaler.lifecycle.api_denials import ApiDenials, retry_delay
 from homelab_autoscaler.lifecycle.cached_objects import CachedObjects
 from homelab_autoscaler.lifecycle.guards.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
@@ -142,7 +142,7 @@ class Dependencies:
 
     def after_requeue_delay(self, now: datetime) -> datetime:
         """Return the requeue time for a change that is expected shortly. Its watch event normally comes first."""
-        return now + timedelta(seconds=self.settings.requeue_delay)
+        return now + timedelta(seconds=retry_delay(self.settings.requeue_delay))
 
     def after_retry_interval(self, now: datetime) -> datetime:
         """Return the requeue time for a change that may cause no watch event."""

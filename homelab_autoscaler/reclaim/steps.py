@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import structlog
 
-from homelab_autoscaler.lifecycle.api_denials import denial_reason, is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import denial_reason, is_persistent_error, retry_delay
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, deadline
 
 if TYPE_CHECKING:
@@ -86,9 +86,9 @@ class StepRunner:
     def retry_after(self) -> float | None:
         """Seconds after which to repeat the steps, or None if all have succeeded."""
         if any(map(is_stale_read, self._errors.values())):
-            return _STALE_RETRY_DELAY
+            return retry_delay(_STALE_RETRY_DELAY)
         if self.has_transient_error:
-            return _ERROR_RETRY_DELAY
+            return retry_delay(_ERROR_RETRY_DELAY)
         return _DENIAL_RETRY_DELAY if self._errors else None
 
     def describe_failures(self, *steps: Step) -> str:

@@ -17,6 +17,7 @@ from homelab_autoscaler.controllers.mappers import pool_changed
 from homelab_autoscaler.demand import events
 from homelab_autoscaler.demand.pod_fit.pods import DaemonSetSummary, PodSummary
 from homelab_autoscaler.demand.rollout.plan import RolloutPlanner
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, retry_delay
 from homelab_autoscaler.lifecycle.events import DRY_RUN
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result, patch_metadata
 from homelab_autoscaler.slot.rollout_record import RolloutRecord
@@ -111,7 +112,7 @@ class RolloutReconciler:
                 patch_metadata(deps.client, slot, {"annotations": changes})
             except ApiError as error:
                 log.info("could not store rollouts", slot=slot.name, error=str(error))
-                return [deps.settings.retry_interval if error.refused else deps.settings.requeue_delay]
+                return [deps.settings.retry_interval if error.refused else retry_delay(deps.settings.requeue_delay)]
         return []
 
     def _report(self, waits: Iterable[Wait]) -> bool:
@@ -161,5 +162,5 @@ def setup(
     for kind in (Group, Node, NodeClaim):
         predicate = pool_changed if kind is Group else None
         builder.watches(kind, requests, predicate, namespace=deps.options.namespace, in_informer_thread=True)
-    controller = builder.complete(reconciler)
+    controller = builder.complete(deps.denial_reporter.wrap(reconciler, _NAME, lambda _: GLOBAL_KEY))
     workloads.subscribe(on_workload_change)

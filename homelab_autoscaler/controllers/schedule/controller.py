@@ -30,7 +30,7 @@ from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power
 from homelab_autoscaler.controllers.schedule.workload_clusters import ClusterApiForwarder, new_workload_clusters
 from homelab_autoscaler.controllers.slot.conditions import find_config_error
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import is_persistent_error, keeps_failing
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
@@ -117,7 +117,7 @@ class ScheduledMachineReconciler:
         try:
             return self._reconcile_existing(scheduled_machine)
         except ApiError as error:
-            if is_persistent_error(error):
+            if keeps_failing(error):
                 # Publish an event, because the denied request may be the status write itself.
                 message = f"the API server denied a request: {error.message}"
                 self._deps.recorder.event(

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, Generic, TypeVar
 from homelab_api.meta import format_time
 from homelab_api.spotschedules.v1alpha1 import PrometheusSpotSchedule, ScheduleProviderReason, TimeBasedSpotSchedule
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import DenialKey, keeps_failing
 from homelab_autoscaler.lifecycle.other_controllers import FIVE_SPOT, ControllerDetector
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ApiError, ControllerBuilder, Request, Result, ServerClock
 from homelab_autoscaler.runtime.controller.predicate import changed
@@ -87,7 +87,7 @@ class _ShippedReconciler(ABC, Generic[S]):
         try:
             self._deps.client.patch_status(schedule, patch, resource_version=schedule.metadata.resource_version)
         except ApiError as error:
-            if is_persistent_error(error):
+            if keeps_failing(error):
                 self._warn(schedule, events.REQUEST_DENIED, f"the API server denied a request: {error.message}")
             raise
         previous = ready_condition(schedule)

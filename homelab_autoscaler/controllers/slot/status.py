@@ -97,7 +97,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
-    slot, soon = snapshot.slot, deps.after_requeue_delay(snapshot.now)
+    slot = snapshot.slot
     identity_conditions = conditions.machine_identity_conditions(snapshot)
     if snapshot.identity.wrong_machine_message:
         wrong_machine = identity_conditions[0]  # WrongMachine is always first in the list.
@@ -135,10 +135,10 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     publish_condition_warnings(deps.recorder, slot, changes)
     obsolete = [condition_type for condition_type in managed if condition_type not in reported]
     if not deps.slot_status.write_reconciled(snapshot, changes, obsolete):
-        return StepResult(requeue_at=soon)
+        return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
     # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)
-    return StepResult(requeue_at=max(expiry, soon) if expiry else None)
+    return StepResult(requeue_at=max(expiry, deps.after_requeue_delay(snapshot.now)) if expiry else None)
 
 
 def _kubelet_missing(snapshot: SlotSnapshot) -> Condition | None:

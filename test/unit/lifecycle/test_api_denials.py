@@ -6,6 +6,7 @@ from runtime_helpers import FakeClock
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.core.devices import ResourceSlice
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.lifecycle import api_denials
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, ApiDenials, DenialKey
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.client.request import RequestInfo
@@ -253,3 +254,37 @@ def test_denied_job_unsuspend_pauses_jobs_and_outlasts_a_failed_reconcile():
     with denials.tracking(SLOT_KEY, "slot"):
         pass
     assert denied_requests(denials) == []
+
+
+def fail_write(clock, denials, times, pause, error=errors.ConflictError, request=PATCH):
+    """Fail the request in several reconciles, and return the retry delay of the last one."""
+    for _ in range(times):
+        clock.step(pause)
+        with denials.tracking(SLOT_KEY, "slot"):
+            api_denials.observe_failing_writes(request, error("no"))
+            delay = api_denials.retry_delay(0.5)
+    return delay
+
+
+@pytest.mark.parametrize("error", [errors.ConflictError, errors.PatchTestError, errors.InternalServerError])
+@pytest.mark.parametrize(
+    ("api_request", "times", "pause", "delay"),
+    [(PATCH, 30, 1, 0.5), (PATCH, 31, 1, 1), (PATCH, 9, 60, 0.5), (PATCH, 20, 60, 60), (LIST, 20, 60, 0.5)],
+)
+def test_write_backs_off_and_is_reported_once_it_has_failed_often_and_long(error, api_request, times, pause, delay):
+    clock, denials = make_tracker()
+    assert fail_write(clock, denials, times, pause, error, api_request) == delay
+    assert denied_requests(denials) == (["patch Node n"] if delay >= 1 else [])
+
+
+@pytest.mark.parametrize(
+    ("controller", "succeeds", "pause", "is_reported"),
+    [("claim", False, 5, True), ("claim", True, 5, False), ("slot", False, 5, False), ("claim", False, 601, False)],
+)
+def test_failures_are_forgotten_if_the_write_succeeds_or_is_not_repeated(controller, succeeds, pause, is_reported):
+    clock, denials = make_tracker()
+    fail_write(clock, denials, times=9, pause=5)
+    with denials.tracking(SLOT_KEY, controller):
+        denials.observe(PATCH if succeeds else LIST, None)
+    fail_write(clock, denials, times=1, pause=pause)
+    assert bool(denied_requests(denials)) is is_reported

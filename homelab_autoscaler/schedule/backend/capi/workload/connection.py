@@ -15,6 +15,7 @@ import structlog
 
 from homelab_api import names
 from homelab_api.core import CoreNode
+from homelab_autoscaler.lifecycle.api_denials import observe_failing_writes
 from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, StopSignal, TransportError, deadline
 from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch
@@ -83,6 +84,7 @@ class WorkloadConnection:
         )
         self.client.before_request(self._fail_during_outage)
         self.client.on_response(self._observe_response)
+        self.client.on_response(observe_failing_writes)
 
     def start(self) -> None:
         """Start the background thread. It is never joined, because a connection attempt cannot be interrupted."""
