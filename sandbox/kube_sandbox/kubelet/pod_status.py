@@ -160,6 +160,9 @@ def pod_status(
                 "type": condition_type,
                 "status": status,
                 "lastTransitionTime": transition_time or timestamp,
+                # The status is sent as a patch, in which None removes the previous value.
+                "reason": None,
+                "message": None,
                 **extra_fields,
             }
         )

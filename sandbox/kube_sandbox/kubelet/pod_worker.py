@@ -138,12 +138,15 @@ class PodWorker:
             await asyncio.gather(termination, containers_task, return_exceptions=True)
 
     async def _wait_for_termination(self) -> None:
-        """Wait until the pod must stop or has exceeded its activeDeadlineSeconds."""
+        """Wait until the pod must stop or has exceeded its activeDeadlineSeconds, and keep its readiness current."""
         seconds = objects.spec(self._pod).get("activeDeadlineSeconds")
         deadline = asyncio.ensure_future(self._context.clock.sleep(float(seconds))) if seconds is not None else None
         try:
             while not self._must_stop:
                 self._changed.clear()
+                # The node lifecycle controller sets only Ready to False, and leaves it to the kubelet to restore it.
+                if objects.condition_is(self._pod, "ContainersReady") and not objects.condition_is(self._pod, "Ready"):
+                    await self._post_status()
                 change = asyncio.ensure_future(self._changed.wait())
                 try:
                     await asyncio.wait(

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from kube_sandbox.apimachinery import objects
 from kube_sandbox.apimachinery.resources import (
     CONFIG_MAPS,
     CRDS,
@@ -18,7 +19,9 @@ from kube_sandbox.apiserver import Fault
 from kube_sandbox.cluster.control_plane import ControlPlaneOptions
 from kube_sandbox.cluster.simulators import SimulatorOptions
 from kube_sandbox.controllers.replicas import DEPLOYMENTS, REPLICA_SETS
+from kube_sandbox.kubelet.kubelet import Kubelet
 from kube_sandbox.kubelet.node_agent import NodeSpec
+from kube_sandbox.kubelet.runtime import READY_SECONDS, SimulatedRuntime
 from kube_sandbox.testing.world import World, run_scenario
 
 FINALIZER = "example.dev/hold"
@@ -433,3 +436,30 @@ async def retry(action, world):
                 return None
             await world.advance(0.1)
     raise AssertionError("the server never answered")
+
+
+def test_kubelet_makes_only_healthy_pods_ready_again_after_its_node_was_not_ready():
+    async def scenario(world):
+        async def readiness():
+            conditions = {objects.name(pod): objects.condition(pod, "Ready") for pod in await world.items(PODS)}
+            return {name: (entry["status"], entry.get("reason")) for name, entry in conditions.items()}
+
+        kubelet = Kubelet(world.admin, world.clock, NodeSpec("n1"), SimulatedRuntime(world.clock))
+        async with asyncio.TaskGroup() as group:
+            running = group.create_task(kubelet.run())
+            for name, seconds in (("healthy", "1"), ("broken", "-1")):
+                spec = {"nodeName": "n1", "containers": [{"name": "c", "image": "x"}]}
+                metadata = {"name": name, "annotations": {READY_SECONDS: seconds}}
+                await world.create(PODS, {"metadata": metadata, "spec": spec})
+            await world.advance(10)
+            kubelet.hang()
+            await world.advance(60)
+            assert (await readiness())["healthy"] == ("False", "NodeNotReady")
+
+            kubelet.resume()
+            await world.advance(10)
+
+            assert await readiness() == {"healthy": ("True", None), "broken": ("False", "ContainersNotReady")}
+            running.cancel()
+
+    run(scenario)
