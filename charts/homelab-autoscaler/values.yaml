@@ -399,23 +399,14 @@ rbac:
 networkPolicy:
   # Create NetworkPolicies for traffic to the operator and from power Jobs.
   enabled: true
-  # Destinations that power Jobs can connect to, in addition to DNS. Restrict this to your management network.
-  jobEgress:
-  - ipBlock:
-      cidr: 0.0.0.0/0
-      except:
-      - 169.254.0.0/16
-  - ipBlock:
-      cidr: ::/0
-      except:
-      - fe80::/10
-      - fd00:ec2::254/128
+  # Destinations that power Jobs can connect to, in addition to DNS. Defaults to all. With Cilium, an `ipBlock` matches no nodes or pods: see the hardening guide.
+  jobEgress: []
   # Sources that can scrape metrics if `serviceMonitor.enabled` is set. Defaults to the namespace `monitoring`.
   metricsIngress:
   - namespaceSelector:
       matchLabels:
         kubernetes.io/metadata.name: monitoring
-  # Sources that can connect to the webhook. Set this to the addresses of your API servers. Defaults to all.
+  # Sources that can connect to the webhook. Defaults to all. See the hardening guide before you restrict it.
   webhookIngress: []
   # Sources that can connect to the gRPC provider. Defaults to pods with the labels of Cluster Autoscaler.
   grpcIngress:
@@ -436,7 +427,7 @@ networkPolicy:
         - cluster-autoscaler
         - clusterapi-cluster-autoscaler
         - externalgrpc-cluster-autoscaler
-  # Sources that can connect to the web UI. Set this to your reverse proxy. Defaults to all.
+  # Sources that can connect to the web UI. Set this to your reverse proxy's pods. Defaults to all.
   webUIIngress: []
 
 crds:

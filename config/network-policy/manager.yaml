@@ -14,7 +14,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     # The webhook is open to all sources, because a selector cannot match the API server. To restrict it, add `from`
-    # with the addresses of your API servers.
+    # with the addresses of your API servers. Cilium needs another policy for that: see docs/security/hardening.md.
     - ports:
         - port: webhook
           protocol: TCP

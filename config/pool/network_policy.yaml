@@ -1,5 +1,5 @@
-# Power Jobs accept no connections. To restrict where they can connect, replace 0.0.0.0/0 and ::/0 with your management
-# network.
+# Power Jobs accept no connections. To restrict where they can connect, add `to` with your management network to the
+# last rule. See docs/security/hardening.md.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -17,11 +17,5 @@ spec:
           protocol: UDP
         - port: 53
           protocol: TCP
-    - to:
-        - ipBlock:
-            cidr: 0.0.0.0/0
-            # Link-local addresses can have metadata services that return credentials.
-            except: [169.254.0.0/16]
-        - ipBlock:
-            cidr: "::/0"
-            except: ["fe80::/10", "fd00:ec2::254/128"]
+    # All destinations. With Cilium, an ipBlock would match no nodes or pods, even for 0.0.0.0/0.
+    - {}

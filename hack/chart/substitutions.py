@@ -179,7 +179,9 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         "spec ingress 0 from": Block(".Values.networkPolicy.webhookIngress"),
         "spec ingress 1 from": Block(".Values.networkPolicy.grpcIngress"),
     },
-    ("NetworkPolicy", f"{MANAGER}-jobs"): {"spec egress -1 to": Block(".Values.networkPolicy.jobEgress")},
+    ("NetworkPolicy", f"{MANAGER}-jobs"): {
+        "spec egress -1": InAction("with .Values.networkPolicy.jobEgress", {"to": Inline("toJson .")}, otherwise={})
+    },
     ("NetworkPolicy", f"{MANAGER}-metrics"): {"spec ingress 0 from": Block(".Values.networkPolicy.metricsIngress")},
     ("NetworkPolicy", WEB_UI_SERVICE): {"spec ingress 0 from": Block(".Values.networkPolicy.webUIIngress")},
     ("Service", WEB_UI_SERVICE): {

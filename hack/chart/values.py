@@ -384,8 +384,9 @@ VALUES = (
     ChartValue(
         "networkPolicy.jobEgress",
         [],
-        "Destinations that power Jobs can connect to, in addition to DNS. Restrict this to your management network.",
-        _PEERS,
+        "Destinations that power Jobs can connect to, in addition to DNS. Defaults to all. "
+        "With Cilium, an `ipBlock` matches no nodes or pods: see the hardening guide.",
+        _OBJECT_LIST,
     ),
     ChartValue(
         "networkPolicy.metricsIngress",
@@ -396,7 +397,7 @@ VALUES = (
     ChartValue(
         "networkPolicy.webhookIngress",
         [],
-        "Sources that can connect to the webhook. Set this to the addresses of your API servers. Defaults to all.",
+        "Sources that can connect to the webhook. Defaults to all. See the hardening guide before you restrict it.",
         _OBJECT_LIST,
     ),
     ChartValue(
@@ -408,7 +409,7 @@ VALUES = (
     ChartValue(
         "networkPolicy.webUIIngress",
         [],
-        "Sources that can connect to the web UI. Set this to your reverse proxy. Defaults to all.",
+        "Sources that can connect to the web UI. Set this to your reverse proxy's pods. Defaults to all.",
         _OBJECT_LIST,
     ),
     ChartValue("crds.enabled", True, "Install and upgrade the CRDs. Set this to false when you downgrade."),

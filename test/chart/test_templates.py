@@ -298,7 +298,7 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
         ("replicas=2", "'replicas' not allowed"),
         ("agent.enable=true", "'enable' not allowed"),
         ("replicaCount=two", "replicaCount"),
-        ("networkPolicy.jobEgress=null", "jobEgress"),
+        ("networkPolicy.grpcIngress=null", "grpcIngress"),
         (r"podLabels.app\.kubernetes\.io/name=mine", "podLabels"),
         ("clusterAutoscaler.kubernetesMinor=28", "kubernetesMinor"),
         (f"pools.namespace={OPERATOR_NAMESPACE}", "pools.namespace cannot be .* the operator's Secrets"),

@@ -256,18 +256,6 @@ def test_default_install_contains_no_pool():
     assert not kinds & {"Group", "Node", "NodeClaim"}
 
 
-@pytest.mark.requirement("FAULT-124", "FIELD-7", "SEC-3")
-def test_job_network_policy_blocks_ingress_and_link_local_egress():
-    policy = find_manifest("NetworkPolicy", "homelab-autoscaler-jobs", "pool")["spec"]
-    assert policy["podSelector"] == {}
-    assert set(policy["policyTypes"]) == {"Ingress", "Egress"}
-    assert "ingress" not in policy
-    blocks = [peer["ipBlock"] for rule in policy["egress"] for peer in rule.get("to", [])]
-    link_local = {"0.0.0.0/0": "169.254.0.0/16", "::/0": "fe80::/10"}
-    assert {block["cidr"] for block in blocks} == set(link_local), "Jobs must reach machines over IPv4 and IPv6"
-    assert all(link_local[block["cidr"]] in block["except"] for block in blocks)
-
-
 @pytest.mark.requirement("FAULT-125", "SEC-3")
 def test_network_policy_allows_grpc_only_from_cluster_autoscaler():
     policy = find_manifest("NetworkPolicy", MANAGER, "network-policy")["spec"]

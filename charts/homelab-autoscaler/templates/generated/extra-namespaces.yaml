@@ -191,11 +191,11 @@ spec:
           protocol: UDP
         - port: 53
           protocol: TCP
-    -
-      {{- with .Values.networkPolicy.jobEgress }}
-      to:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+    {{- with .Values.networkPolicy.jobEgress }}
+    - to: {{ toJson . }}
+    {{- else }}
+    - {}
+    {{- end }}
   podSelector: {}
   policyTypes:
     - Ingress
