@@ -109,7 +109,7 @@ lint: $(PROJECT_ENV) $(addprefix $(INSTALLED)-,runtime test lint) lint-text ## C
 	@# The rule against importing private names is in preview. Preview mode would also change the other rules.
 	@$(BIN)/ruff check --preview --select PLC2701 .
 	@$(BIN)/mypy
-	@$(BIN)/mypy sandbox/examples/*/*.py test/integration/runtime/mirror/mirror.py
+	@$(BIN)/mypy test/integration/runtime/mirror/mirror.py
 	@$(BIN)/lint-imports
 
 .PHONY: format
@@ -439,6 +439,5 @@ installer: $(PROJECT_ENV) $(INSTALLED)-kubectl
 # Write the release files to dist/ without publishing them (see docs/contributing/releasing.md).
 .PHONY: release
 release: $(PROJECT_ENV) $(INSTALLED)-kubectl image-archive
-	@for project in . sandbox simulation; do \
-		(cd $$project && $(abspath $(BIN))/python -m hatchling build --target wheel --directory $(CURDIR)/dist) || exit; done
+	@$(BIN)/python -m hatchling build --target wheel --directory dist
 	@$(BIN)/python hack/release.py $(IMAGE) dist --archive=$(IMAGE_ARCHIVE)

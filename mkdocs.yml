@@ -168,4 +168,3 @@ nav:
       - contributing/runtime.md
       - contributing/sandbox.md
       - contributing/simulated-machines.md
-      - contributing/test-your-own-operator.md

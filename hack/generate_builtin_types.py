@@ -20,20 +20,18 @@ from typing import Any, NamedTuple
 
 TARGET = Path(__file__).parent.parent / "sandbox/kube_sandbox/apiserver/builtin/types.json"
 KINDS = {
-    "core.v1": "Namespace Node Pod ConfigMap Secret Event ServiceAccount Service Binding ResourceQuota LimitRange "
-    "PersistentVolume PersistentVolumeClaim Endpoints PodTemplate ReplicationController",
-    "apps.v1": "Deployment ReplicaSet DaemonSet StatefulSet ControllerRevision",
+    "core.v1": "Namespace Node Pod ConfigMap Secret Event ServiceAccount Service Binding ResourceQuota "
+    "PersistentVolume PersistentVolumeClaim ReplicationController",
+    "apps.v1": "Deployment ReplicaSet DaemonSet StatefulSet",
     "batch.v1": "Job CronJob",
     "rbac.v1": "Role RoleBinding ClusterRole ClusterRoleBinding",
-    "authorization.v1": "SelfSubjectAccessReview SubjectAccessReview LocalSubjectAccessReview SelfSubjectRulesReview",
+    "authorization.v1": "SelfSubjectAccessReview SubjectAccessReview SelfSubjectRulesReview",
     "authentication.v1": "SelfSubjectReview TokenReview TokenRequest",
     "coordination.v1": "Lease",
     "events.v1": "Event",
     "policy.v1": "PodDisruptionBudget Eviction",
-    "autoscaling.v1": "Scale HorizontalPodAutoscaler",
-    "autoscaling.v2": "HorizontalPodAutoscaler",
+    "autoscaling.v1": "Scale",
     "networking.v1": "NetworkPolicy Ingress IngressClass",
-    "discovery.v1": "EndpointSlice",
     "storage.v1": "VolumeAttachment StorageClass CSIDriver CSINode CSIStorageCapacity",
     "node.v1": "RuntimeClass",
     "scheduling.v1": "PriorityClass",

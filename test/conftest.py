@@ -1,4 +1,4 @@
-"""Configuration shared by all tests. The control plane fixtures come from kube_sandbox.pytest_plugin."""
+"""Configuration shared by all tests. The control plane fixtures come from support/control_plane_fixtures.py."""
 
 import gc
 import os

@@ -17,7 +17,7 @@ body:
     id: steps
     attributes:
       label: Steps to reproduce
-      description: Include your manifests. If `make demo` or the sandbox also shows the problem, describe how.
+      description: Include your manifests. If `make demo` also shows the problem, describe how.
     validations:
       required: true
   - type: input

@@ -11,13 +11,13 @@ concurrency:
 
 jobs:
   release:
-    name: Publish the image, charts and wheels
+    name: Publish the image, charts and wheel
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:
       contents: write # Create the GitHub release.
       packages: write # Push the image and the charts.
-      id-token: write # Sign without a key, and use trusted publishing for the wheels.
+      id-token: write # Sign without a key, and use trusted publishing for the wheel.
       attestations: write # Store the provenance.
     env:
       ENGINE: buildah
@@ -91,6 +91,6 @@ jobs:
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/*
         env:
           GH_TOKEN: ${{ github.token }}
-      - name: Upload the wheels to the Python package index
+      - name: Upload the wheel to the Python package index
         if: vars.PUBLISH_WHEELS == 'true'
         run: .venv/bin/uv publish --trusted-publishing always dist/*.whl

@@ -9,7 +9,7 @@ import sys
 
 from homelab_autoscaler.cli.program import COMPLETE_VARIABLE, as_invoked, program_name
 
-_SERVERS = frozenset({"manager", "home-assistant", "dashboard", "sandbox", "demo"})
+_SERVERS = frozenset({"manager", "home-assistant", "dashboard", "demo"})
 
 
 def main(arguments: list[str] | None = None) -> int:

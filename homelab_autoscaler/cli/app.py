@@ -68,7 +68,6 @@ COMMANDS: Final = {
     "uninstall-check": CommandEntry(_INSTALL, "uninstall_check", "Check whether the operator can be uninstalled."),
     "manager": CommandEntry(_INSTALL, "manager", "Run the operator."),
     "home-assistant": CommandEntry(_INSTALL, "home_assistant", "Run the bridge to Home Assistant."),
-    "sandbox": CommandEntry(_OTHER, "sandbox", "Run a local test cluster with simulated machines."),
     "completion": CommandEntry(_OTHER, "completion", "Print the shell completion script for bash, zsh or fish."),
     "version": CommandEntry(_OTHER, "version", "Print the version of this program."),
 }

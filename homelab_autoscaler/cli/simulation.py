@@ -1,4 +1,4 @@
-"""Loads the optional `homelab_simulation` package, which the `demo` and `sandbox` commands need."""
+"""Loads the optional `homelab_simulation` package, which the `demo` command needs."""
 
 from __future__ import annotations
 
@@ -21,6 +21,5 @@ def import_simulation(module: str) -> ModuleType:
         return importlib.import_module(f"homelab_simulation.{module}")
     except ModuleNotFoundError as error:
         raise CommandError(
-            f"this command needs the Python package {error.name}. Run `pip install 'homelab-autoscaler[sandbox]'`, or "
-            "`pip install ./sandbox ./simulation` in a clone of the repository."
+            f"this command needs the Python package {error.name}. Run `make demo` in a clone of the repository."
         ) from error

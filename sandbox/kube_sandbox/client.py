@@ -10,7 +10,7 @@ import base64
 import ssl
 import tempfile
 from abc import ABC, abstractmethod
-from collections.abc import AsyncIterator, Awaitable, Iterable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
@@ -216,10 +216,9 @@ class HttpClient(ApiClient):
         *,
         token: str = "",
         tls: ssl.SSLContext | None = None,
-        headers: Iterable[tuple[str, str]] = (),
     ) -> None:
         self._url = url.rstrip("/")
-        self._headers = [*headers, *([("Authorization", f"Bearer {token}")] if token else [])]
+        self._headers = {"Authorization": f"Bearer {token}"} if token else {}
         self._tls = tls
         self._session: aiohttp.ClientSession | None = None
 
@@ -227,20 +226,15 @@ class HttpClient(ApiClient):
     def from_kubeconfig(cls, config: JsonObject) -> HttpClient:
         """Create a client for the current context of a kubeconfig.
 
-        Tokens, client certificates, CA data and impersonation are supported. Credential plugins are not.
+        Tokens, client certificates and CA data are supported. Credential plugins are not.
 
         Raises:
-            ValueError: The kubeconfig is incomplete or uses a credential plugin.
+            ValueError: The kubeconfig is incomplete.
         """
         context = KubeconfigContext.from_kubeconfig(config)
         cluster, user = context.cluster, context.user
-        for plugin in ("exec", "auth-provider"):
-            if plugin in user:
-                raise ValueError(f"kubeconfig: authentication with {plugin!r} is not supported. Use a token.")
-        headers = [("Impersonate-User", user["as"])] if user.get("as") else []
-        headers += [("Impersonate-Group", group) for group in user.get("as-groups") or []]
         tls = _tls_context(cluster, user) if cluster.get("server", "").startswith("https") else None
-        return cls(cluster["server"], token=user.get("token", ""), tls=tls, headers=headers)
+        return cls(cluster["server"], token=user.get("token", ""), tls=tls)
 
     async def __aenter__(self) -> Self:
         """Return the client. Connections are opened on first use."""

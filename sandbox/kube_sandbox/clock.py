@@ -2,7 +2,6 @@
 
 * `SystemSandboxClock` uses real time.
 * `ManualSandboxClock` moves only when it is advanced, so a test can simulate an hour instantly.
-* `FastForwardSandboxClock` follows real time and can also be advanced, for testing programs that run in real time.
 
 Only the cluster's own delays use these clocks, such as grace periods, TTLs and Lease renewals. A client's limits, such
 as the `timeoutSeconds` of a watch, use real time.
@@ -121,74 +120,3 @@ class ManualSandboxClock:
         if elapsed > self._elapsed:
             self._now += timedelta(seconds=elapsed - self._elapsed)
             self._elapsed = elapsed
-
-
-class FastForwardSandboxClock:
-    """A clock that follows real time and can also skip ahead with `advance`.
-
-    Use it with one event loop, and only from that loop's thread.
-    """
-
-    def __init__(self) -> None:
-        self._skipped = 0.0
-        self._wall_offset = 0.0
-        self._sequence = itertools.count()
-        self._sleepers: list[tuple[float, int, asyncio.Future[None]]] = []
-        self._timer: asyncio.TimerHandle | None = None
-
-    def now(self) -> datetime:
-        """Return the system time plus the offset accumulated since `reset_wall_clock`."""
-        return datetime.now(UTC) + timedelta(seconds=self._wall_offset)
-
-    def monotonic(self) -> float:
-        """Return the system's monotonic time plus all skipped time."""
-        return time.monotonic() + self._skipped
-
-    async def sleep(self, seconds: float) -> None:
-        """Wait until `seconds` have passed or have been skipped."""
-        if seconds <= 0:
-            await asyncio.sleep(0)
-            return
-        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        heapq.heappush(self._sleepers, (self.monotonic() + seconds, next(self._sequence), future))
-        self._schedule_timer()
-        await future
-
-    async def advance(self, seconds: float) -> None:
-        """Skip ahead. Each sleeping task wakes at its deadline and runs before time moves further."""
-        end = self.monotonic() + seconds
-        await _let_tasks_run()
-        while self._sleepers and self._sleepers[0][0] <= end:
-            self._skip_to(self._sleepers[0][0])
-            self._wake_due_sleepers()
-            await _let_tasks_run()
-        self._skip_to(end)
-        self._schedule_timer()
-
-    def set(self, when: datetime) -> None:
-        """Set the wall clock, which keeps running from that time."""
-        self._wall_offset = (when - datetime.now(UTC)).total_seconds()
-
-    def reset_wall_clock(self) -> None:
-        """Reset the wall clock to the system time. Monotonic time and sleeping tasks are not affected."""
-        self._wall_offset = 0.0
-
-    def _skip_to(self, deadline: float) -> None:
-        skipped = max(0.0, deadline - self.monotonic())
-        self._skipped += skipped
-        self._wall_offset += skipped
-
-    def _wake_due_sleepers(self) -> None:
-        while self._sleepers and self._sleepers[0][0] <= self.monotonic():
-            _, _, future = heapq.heappop(self._sleepers)
-            if not future.done():
-                future.set_result(None)
-        self._schedule_timer()
-
-    def _schedule_timer(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
-        if self._sleepers:
-            wait = max(0.0, self._sleepers[0][0] - self.monotonic())
-            self._timer = asyncio.get_running_loop().call_later(wait, self._wake_due_sleepers)

@@ -1,18 +1,17 @@
-"""Reads kubeconfig files, extracts the current context and derives kubeconfigs for other users."""
+"""Reads kubeconfig files and extracts the current context."""
 
 from __future__ import annotations
 
-import base64
-from dataclasses import dataclass, replace
-from pathlib import Path
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 
 import yaml
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from kube_sandbox.apimachinery.types import JsonObject
 
-_FILE_FIELDS: Final = ("certificate-authority", "client-certificate", "client-key")
 _CONTEXT_NAME: Final = "sandbox"
 
 
@@ -35,7 +34,7 @@ def read_kubeconfig(path: Path) -> JsonObject:
 
 @dataclass(frozen=True, slots=True)
 class KubeconfigContext:
-    """The current context of a kubeconfig, with all referenced files inlined.
+    """The current context of a kubeconfig. References to files are not supported.
 
     Attributes:
         cluster: The cluster entry, with keys such as `server` and `certificate-authority-data`.
@@ -48,15 +47,11 @@ class KubeconfigContext:
     namespace: str = "default"
 
     @classmethod
-    def from_kubeconfig(cls, config: JsonObject, folder: Path = Path()) -> Self:
+    def from_kubeconfig(cls, config: JsonObject) -> Self:
         """Extract the current context from a kubeconfig.
 
-        Args:
-            config: The parsed kubeconfig.
-            folder: The kubeconfig's directory, against which relative file paths are resolved.
-
         Raises:
-            ValueError: The kubeconfig is incomplete, or a referenced file is unreadable.
+            ValueError: The kubeconfig is incomplete.
         """
         contexts = {item["name"]: item["context"] for item in config.get("contexts") or []}
         current = config.get("current-context", "")
@@ -69,11 +64,7 @@ class KubeconfigContext:
             raise ValueError(f"kubeconfig: context {current!r} names cluster {cluster_name!r}, which is not defined")
         user = users.get(contexts[current].get("user", ""), {})
         namespace = contexts[current].get("namespace") or "default"
-        return cls(_inline_files(clusters[cluster_name], folder), _inline_files(user, folder), namespace)
-
-    def impersonating(self, user: str, groups: tuple[str, ...] = ()) -> Self:
-        """Return a copy that impersonates another user. The credentials need permission to impersonate."""
-        return replace(self, user={**self.user, "as": user, **({"as-groups": list(groups)} if groups else {})})
+        return cls(clusters[cluster_name], user, namespace)
 
     def to_json(self) -> JsonObject:
         """Return a kubeconfig that contains only this context."""
@@ -86,17 +77,3 @@ class KubeconfigContext:
             "contexts": [{"name": _CONTEXT_NAME, "context": context}],
             "current-context": _CONTEXT_NAME,
         }
-
-
-def _inline_files(section: JsonObject, folder: Path) -> JsonObject:
-    """Return a cluster or user entry with file paths replaced by the files' contents."""
-    inlined = {key: value for key, value in section.items() if key not in (*_FILE_FIELDS, "tokenFile")}
-    try:
-        for name in _FILE_FIELDS:
-            if section.get(name) and not section.get(f"{name}-data"):
-                inlined[f"{name}-data"] = base64.b64encode((folder / section[name]).read_bytes()).decode()
-        if section.get("tokenFile") and not section.get("token"):
-            inlined["token"] = (folder / section["tokenFile"]).read_text(encoding="utf-8").strip()
-    except OSError as error:
-        raise ValueError(f"kubeconfig: {error.filename}: {error.strerror or error}") from None
-    return inlined

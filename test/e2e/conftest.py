@@ -45,7 +45,7 @@ class LocalCluster:
         machines_file = self.directory / "machines.yaml"
         machines_file.write_text(json.dumps(pool.machines(map(pool.slot_name, range(1, machines + 1)))))
         flags = [f"--data-dir={self.directory}", f"--machines={machines_file}", f"--time-factor={TIME_FACTOR}", *flags]
-        self.children.start("control plane", ["sandbox", *flags])
+        self.children.start("control plane", flags, module="homelab_simulation.run_sandbox")
         ready = self.directory / "sandbox.json"
 
         def control_plane_is_ready():
@@ -168,7 +168,7 @@ def lab(tmp_path_factory):
 
 @pytest.fixture
 def bare_sandbox(tmp_path, request):
-    """A control plane without the CRDs or an operator. An indirect parameter gives flags for `sandbox`."""
+    """A control plane without the CRDs or an operator. An indirect parameter gives flags for `run_sandbox`."""
     with ChildProcesses(tmp_path) as children:
         cluster = LocalCluster(tmp_path, children)
         cluster.start_control_plane(machines=1, flags=getattr(request, "param", ()))

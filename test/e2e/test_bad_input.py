@@ -98,16 +98,11 @@ def test_manager_exits_and_names_flag_when_port_is_in_use(bare_sandbox):
 
 
 @pytest.mark.requirement("SEC-12")
-def test_sandbox_listens_only_on_localhost_and_names_flag_when_port_is_in_use(tmp_path, bare_sandbox):
+def test_sandbox_listens_only_on_localhost(bare_sandbox):
     port = bare_sandbox.place["server"].rpartition(":")[2]
     # A server that listens on all addresses would accept this connection.
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.2", int(port)), timeout=10).close()
-
-    done = bare_sandbox.cli("sandbox", "--port", port, "--data-dir", str(tmp_path / "other"), check=False)
-
-    assert done.returncode == 1
-    assert f"--port: 127.0.0.1:{port} is already in use" in done.stderr
 
 
 def test_commands_exit_when_api_server_is_unreachable(tmp_path, bare_sandbox):

@@ -115,9 +115,7 @@ def test_version_matches_pyproject(program):
     assert program.run("homelab-autoscaler", "version").stdout.startswith(f"homelab-autoscaler {version} ")
 
 
-@pytest.mark.parametrize(
-    ("command", "code", "hint"), [("demo", 1, "[sandbox]"), ("sandbox", 1, "[sandbox]"), ("manager", 2, "kubeconfig")]
-)
+@pytest.mark.parametrize(("command", "code", "hint"), [("demo", 1, "make demo"), ("manager", 2, "kubeconfig")])
 def test_unavailable_command_fails_with_one_line_hint(program, command, code, hint):
     done = program.run("homelab-autoscaler", command)
     (line,) = done.stderr.splitlines()

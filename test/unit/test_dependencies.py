@@ -19,7 +19,6 @@ KNOWN_PACKAGES = {
     "kube_sandbox": "kube-sandbox",
     "google": "protobuf",
     "grpc": "grpcio",
-    "lightkube": "lightkube",  # lightkube-models installs into the same package.
     "_typeshed": None,
 }
 
@@ -66,7 +65,7 @@ def test_declared_dependencies_match_imports(folder, distribution_of):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("folder", ["sandbox/examples", "hack", "test"])
+@pytest.mark.parametrize("folder", ["hack", "test"])
 def test_development_code_imports_only_declared_packages(folder, distribution_of):
     declared = set()
     for path in (ROOT / "pyproject.toml", *ROOT.glob("*/pyproject.toml")):

@@ -1,15 +1,8 @@
-"""Test control endpoints under /sandbox: fault injection, the write log and the clock.
+"""Test control endpoints under /sandbox: the write log and the clock.
 
-These endpoints are not part of the Kubernetes API. A fault is a rule that makes matching requests fail or slow down.
-The change log is the history that watches resume from. The write log records which user made each write.
+These endpoints are not part of the Kubernetes API. The write log records which user made each write.
 
 Endpoints:
-    GET /sandbox/faults: List the faults, with the number of requests that each one matched and affected.
-    POST /sandbox/faults: Add a fault, given as JSON with the fields of `Fault`. Returns its `id`.
-    DELETE /sandbox/faults[/ID]: Remove one fault or all faults.
-    POST /sandbox/faults/seed: Reseed the random generator of the faults with `{"seed": N}`.
-    POST /sandbox/faults/forget-history: Empty the change log. Watches from older revisions get 410.
-    POST /sandbox/faults/log-size: Limit the change log to `{"size": N}` entries.
     GET /sandbox/writes?since=REVISION&user=USER&resource=PLURAL: List committed writes, oldest first.
     GET /sandbox/clock: Return the cluster's time as `{"now": TIMESTAMP}`.
     POST /sandbox/clock: Set the time to `{"now": TIMESTAMP}`. Running timers are not affected.
@@ -22,8 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 import orjson
 
-from kube_sandbox.apimachinery.status import bad_request, failure, method_not_allowed, success
-from kube_sandbox.apiserver.faults import Fault, Faults
+from kube_sandbox.apimachinery.status import bad_request, method_not_allowed
 from kube_sandbox.apiserver.handlers.options import parse_integer
 from kube_sandbox.apiserver.presentation.responses import make_response
 
@@ -36,8 +28,7 @@ if TYPE_CHECKING:
 class ControlHandler:
     """Handles requests under /sandbox."""
 
-    def __init__(self, faults: Faults, writes: WriteLog, clock: SandboxClock) -> None:
-        self._faults = faults
+    def __init__(self, writes: WriteLog, clock: SandboxClock) -> None:
         self._writes = writes
         self._clock = clock
 
@@ -49,7 +40,7 @@ class ControlHandler:
             parts: The path segments after `sandbox`.
 
         Raises:
-            ApiStatusError: 400 for an invalid body or parameter, 404 for an unknown fault ID, 405 for a wrong method.
+            ApiStatusError: 400 for an invalid body or parameter, 405 for a wrong method.
         """
         if parts == ["writes"]:
             if request.method != "GET":
@@ -57,42 +48,7 @@ class ControlHandler:
             return self._list_writes(request)
         if parts == ["clock"]:
             return self._handle_clock(request)
-        if parts[:1] != ["faults"]:
-            return None
-        if len(parts) == 1:
-            return self._handle_faults(request)
-        if request.method == "DELETE" and len(parts) == 2 and parts[1].isdigit():
-            if not self._faults.remove(int(parts[1])):
-                raise failure(404, "NotFound", f"fault {parts[1]} is not in force", details={})
-            return make_response(success(), 200)
-        if request.method == "POST" and len(parts) == 2:
-            return self._handle_fault_action(request, parts[1])
         return None
-
-    def _handle_faults(self, request: ApiRequest) -> ApiResponse:
-        if request.method == "GET":
-            return make_response({"faults": self._faults.to_json()}, 200)
-        if request.method == "POST":
-            try:
-                fault = Fault.from_json(_json_body(request))
-            except (ValueError, TypeError) as error:
-                raise bad_request(f"fault: {error}") from None
-            return make_response({"id": self._faults.add(fault)}, 201)
-        if request.method == "DELETE":
-            self._faults.clear()
-            return make_response(success(), 200)
-        raise method_not_allowed()
-
-    def _handle_fault_action(self, request: ApiRequest, name: str) -> ApiResponse | None:
-        if name == "forget-history":
-            self._faults.forget_history()
-        elif name == "log-size":
-            self._faults.limit_log(_integer_field(request, "size"))
-        elif name == "seed":
-            self._faults.seed(_integer_field(request, "seed"))
-        else:
-            return None
-        return make_response(success(), 200)
 
     def _handle_clock(self, request: ApiRequest) -> ApiResponse:
         if request.method == "POST":
@@ -120,13 +76,6 @@ def _json_body(request: ApiRequest) -> dict[str, Any]:
     if not isinstance(body, dict):
         raise bad_request("the body must be a JSON object")
     return body
-
-
-def _integer_field(request: ApiRequest, field: str) -> int:
-    value = _json_body(request).get(field)
-    if isinstance(value, bool) or not isinstance(value, int) or value < 0:
-        raise bad_request(f"{field} {value!r} must be a whole number, 0 or greater")
-    return value
 
 
 def _timestamp_field(request: ApiRequest, field: str) -> datetime:

@@ -1,6 +1,6 @@
 """Repeatable fault injection that simulates network failures, an overloaded API server and stale caches.
 
-A fault selects requests and defines what happens to them. The same seed and the same request order affect the same
+A fault selects requests and defines what happens to them. The same request order affects the same
 requests. Faults are evaluated in the order they were added, and several can affect one request, for example latency
 followed by an error. Delays use real time instead of the sandbox clock because they model the network.
 """
@@ -8,12 +8,11 @@ followed by an error. Delays use real time instead of the sandbox clock because 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import fnmatch
 import itertools
 import random
-from dataclasses import asdict, dataclass, fields
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Literal, get_args
 
 import orjson
 
@@ -21,9 +20,8 @@ from kube_sandbox.apimachinery.status import ApiStatusError, details_of, failure
 from kube_sandbox.apiserver.request import ApiResponse
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+    from collections.abc import AsyncIterator, Awaitable, Callable
 
-    from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver.handlers.context import ApiCall
     from kube_sandbox.apiserver.store import Store
 
@@ -116,24 +114,6 @@ class Fault:
         if not 400 <= self.code <= 599:
             raise ValueError(f"code {self.code} must be an HTTP error, 400 to 599")
 
-    @classmethod
-    def from_json(cls, body: JsonObject) -> Fault:
-        """Parse a fault from a JSON object.
-
-        Raises:
-            ValueError: A field is unknown, missing or invalid.
-        """
-        known = {item.name for item in fields(cls)}
-        unknown = sorted(set(body) - known)
-        if unknown:
-            raise ValueError(f"field {unknown[0]!r} is not known: use some of {', '.join(sorted(known))}")
-        if "kind" not in body:
-            raise ValueError(f"kind is missing: use one of {', '.join(KINDS)}")
-        for item in fields(cls):
-            if item.name in body:
-                _check_type(item.name, body[item.name])
-        return cls(**body)
-
     def matches(self, call: ApiCall) -> bool:
         """Return whether the request matches all patterns of this fault."""
         target = call.target
@@ -150,20 +130,6 @@ class Fault:
             and fnmatch.fnmatchcase(call.user.name, self.user)
             and fnmatch.fnmatchcase(call.agent, self.agent)
         )
-
-
-_STRING_FIELDS = {"kind", "verb", "resource", "subresource", "namespace", "name", "user", "agent", "message"}
-
-
-def _check_type(name: str, value: Any) -> None:
-    if name in _STRING_FIELDS:
-        valid = isinstance(value, str)
-    elif name in {"probability", "seconds"}:
-        valid = isinstance(value, int | float) and not isinstance(value, bool)
-    else:
-        valid = (isinstance(value, int) and not isinstance(value, bool)) or (name == "count" and value is None)
-    if not valid:
-        raise ValueError(f"{name} {value!r} has the wrong type")
 
 
 class _ActiveFault:
@@ -191,16 +157,12 @@ class _ActiveFault:
 class Faults:
     """Holds the active faults and applies them to requests."""
 
-    def __init__(self, store: Store, seed: int = 0) -> None:
+    def __init__(self, store: Store) -> None:
         self._store = store
-        self._random = random.Random(seed)  # noqa: S311  (must be repeatable, not secure)
+        self._random = random.Random(0)  # noqa: S311  (must be repeatable, not secure)
         self._ids = itertools.count(1)
         self._active: list[_ActiveFault] = []
         self._fault_removed = asyncio.Event()
-
-    def seed(self, seed: int) -> None:
-        """Reseed the random generator."""
-        self._random.seed(seed)
 
     def add(self, fault: Fault) -> int:
         """Activate a fault and return its ID."""
@@ -208,45 +170,19 @@ class Faults:
         self._active.append(active)
         return active.fault_id
 
-    def remove(self, fault_id: int) -> bool:
-        """Remove a fault and resume stalled watches. Return False if the ID is unknown."""
-        previous_count = len(self._active)
+    def remove(self, fault_id: int) -> None:
+        """Remove a fault and resume stalled watches."""
         self._active = [active for active in self._active if active.fault_id != fault_id]
         self._resume_stalled_watches()
-        return len(self._active) != previous_count
 
     def clear(self) -> None:
         """Remove all faults and resume stalled watches."""
         self._active.clear()
         self._resume_stalled_watches()
 
-    @contextlib.contextmanager
-    def paused(self) -> Iterator[None]:
-        """Deactivate the current faults for the duration of the block. Requests in it do not count as matches."""
-        active, self._active = self._active, []
-        try:
-            yield
-        finally:
-            self._active = active + self._active
-
     def hits(self, fault_id: int) -> int:
         """Return how often a fault has triggered, or 0 if it is not active."""
         return next((active.hits for active in self._active if active.fault_id == fault_id), 0)
-
-    def limit_log(self, size: int) -> None:
-        """Keep only `size` changes in the change log. Watches and lists from older revisions get 410."""
-        self._store.log_size = size
-
-    def forget_history(self) -> None:
-        """Empty the change log, like an etcd compaction. Watches that start from an older revision get 410."""
-        self._store.forget_history()
-
-    def to_json(self) -> list[JsonObject]:
-        """Return the active faults with their IDs and counters."""
-        return [
-            {"id": active.fault_id, "seen": active.seen, "hits": active.hits, **asdict(active.fault)}
-            for active in self._active
-        ]
 
     def _resume_stalled_watches(self) -> None:
         # Wake the watches that are stalled now. Later stalls wait on a new, unset event.

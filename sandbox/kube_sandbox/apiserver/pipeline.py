@@ -65,7 +65,7 @@ class Pipeline:
         self._authenticator = authenticator
         self._service_account_tokens = service_account_tokens
         self._faults = faults
-        self._control = ControlHandler(faults, state.writes, state.clock)
+        self._control = ControlHandler(state.writes, state.clock)
         self._discovery = Discovery(state.registry)
         self._openapi = OpenApi(state.registry)
         self._reader = ReadHandler(state)

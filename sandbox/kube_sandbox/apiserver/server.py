@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from kube_sandbox.apiserver.admission.chain import AdmissionChain
 from kube_sandbox.apiserver.admission.policies import PolicyAdmission
 from kube_sandbox.apiserver.admission.webhooks import WebhookAdmission
-from kube_sandbox.apiserver.auth.authentication import Authenticator, authenticated_user, read_token_file
+from kube_sandbox.apiserver.auth.authentication import Authenticator, authenticated_user
 from kube_sandbox.apiserver.auth.rbac import Authorizer
 from kube_sandbox.apiserver.auth.service_account_tokens import ServiceAccountTokens
 from kube_sandbox.apiserver.builtin.resources import builtin_resources
@@ -22,7 +22,6 @@ from kube_sandbox.apiserver.registry.crds import CrdController
 from kube_sandbox.apiserver.registry.resources import Registry
 from kube_sandbox.apiserver.request import ADMIN, ApiRequest, ApiResponse, User
 from kube_sandbox.apiserver.store import Store
-from kube_sandbox.apiserver.store.journal import Journal
 from kube_sandbox.apiserver.transport.http import HttpServer
 from kube_sandbox.apiserver.transport.local import LocalClient
 from kube_sandbox.apiserver.writelog import WriteLog
@@ -30,7 +29,6 @@ from kube_sandbox.clock import SandboxClock, SystemSandboxClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
-    from pathlib import Path
 
     from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver.auth.rbac import AuthorizationAttributes
@@ -41,23 +39,11 @@ class ApiServerOptions:
     """The configuration of an `ApiServer`.
 
     Attributes:
-        rbac: Authorize requests with RBAC. If False, every request is allowed.
-        token_file: A static token file with one `token,user,uid,"groups"` entry per line.
-        data_dir: The directory that persists objects across restarts. None keeps them in memory only.
-        log_size: The number of changes kept for watches and for lists at older revisions.
-        write_log_size: The number of entries kept in `ApiServer.writes`, an audit log for tests.
-        seed: The random seed for fault injection.
-        tls: Serve HTTPS with a self-signed certificate. None enables TLS if `rbac` or `token_file` is set, because
-            kubectl sends tokens only over TLS.
+        rbac: Authorize requests with RBAC, and serve HTTPS, because kubectl sends tokens only over TLS. If False,
+            every request is allowed.
     """
 
     rbac: bool = False
-    token_file: Path | None = None
-    data_dir: Path | None = None
-    log_size: int = 10_000
-    write_log_size: int = 10_000
-    seed: int = 0
-    tls: bool | None = None
 
 
 class ApiServer:
@@ -69,25 +55,18 @@ class ApiServer:
     def __init__(self, clock: SandboxClock | None = None, options: ApiServerOptions | None = None) -> None:
         self.options = options or ApiServerOptions()
         self.clock: SandboxClock = clock or SystemSandboxClock()
-        store = Store(self.options.log_size)
-        self._journal = Journal(self.options.data_dir) if self.options.data_dir else None
+        store = Store()
         self._webhooks = WebhookAdmission(store)
-        self.writes = WriteLog(self.options.write_log_size)
+        self.writes = WriteLog()
         registry = Registry()
         self._authorizer = Authorizer(store, enabled=self.options.rbac)
         admission = AdmissionChain(PolicyAdmission(store, registry, self._authorizer), self._webhooks)
         self._state = ServerState(store, registry, self.clock, self.writes, admission)
         for resource in builtin_resources():
             self._state.registry.add(resource)
-        if self._journal is not None:
-            # The journal saves each change to disk, and must be the first listener. Other listeners can commit further
-            # changes, which must be saved after the change that caused them.
-            store.listeners.insert(0, self._journal.append)
-            self._journal.load(store)
-        tokens = read_token_file(self.options.token_file) if self.options.token_file else {}
         service_account_tokens = ServiceAccountTokens(self._state)
-        self.authenticator = Authenticator(self._authorizer, service_account_tokens.user_for_token, tokens)
-        self.faults = Faults(store, self.options.seed)
+        self.authenticator = Authenticator(self._authorizer, service_account_tokens.user_for_token)
+        self.faults = Faults(store)
         self._crd_controller = CrdController(self._state)
         self._crd_controller.start()
         bootstrap(self._state)
@@ -96,14 +75,7 @@ class ApiServer:
         )
         self._http = HttpServer(self.handle, self.clock.now)
         self._certificate = b""  # Stays empty without TLS.
-        self._admin_token = self._find_or_issue_admin_token(tokens)
-
-    def _find_or_issue_admin_token(self, tokens: dict[str, User]) -> str:
-        """Return an administrator's token from the token file, or a new one. Return "" if no token is needed."""
-        if not self.options.rbac and not tokens:
-            return ""
-        admin_tokens = [token for token, user in tokens.items() if "system:masters" in user.groups]
-        return admin_tokens[0] if admin_tokens else self.authenticator.issue(ADMIN)
+        self._admin_token = self.authenticator.issue(ADMIN) if self.options.rbac else ""
 
     @property
     def store(self) -> Store:
@@ -138,8 +110,7 @@ class ApiServer:
         Raises:
             OSError: The address is in use or is not a local address.
         """
-        has_users = self.options.rbac or self.options.token_file is not None
-        if self.options.tls or (self.options.tls is None and has_users):
+        if self.options.rbac:
             # Imported lazily: the cryptography package would double the startup time of a server without TLS.
             from kube_sandbox.apiserver.transport.certificates import self_signed  # noqa: PLC0415
 
@@ -149,13 +120,11 @@ class ApiServer:
         return await self._http.start(host, port)
 
     async def stop(self) -> None:
-        """End all watches and close sockets and files. A stopped server cannot be restarted."""
+        """End all watches and close sockets. A stopped server cannot be restarted."""
         self._pipeline.watch_handler.close_all()
         self.faults.clear()
         await self._http.stop()
         await self._webhooks.close()
-        if self._journal is not None:
-            self._journal.close()
         # Yield to the event loop so that the closed streams can finish.
         await asyncio.sleep(0)
 

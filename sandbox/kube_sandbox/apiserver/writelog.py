@@ -115,16 +115,10 @@ class WriteLog:
 
     def __init__(self, size: int = 10_000) -> None:
         self._writes: deque[Write] = deque(maxlen=size)
-        self._total = 0
         self._subscribers: list[Callable[[Write], None]] = []
 
     def __len__(self) -> int:
         return len(self._writes)
-
-    @property
-    def dropped(self) -> int:
-        """The number of old writes that were discarded. Tests that count writes should check that it is 0."""
-        return self._total - len(self._writes)
 
     def __iter__(self) -> Iterator[Write]:
         return iter(list(self._writes))
@@ -132,7 +126,6 @@ class WriteLog:
     def add(self, write: Write) -> None:
         """Record a write and notify the subscribers."""
         self._writes.append(write)
-        self._total += 1
         for subscriber in self._subscribers:
             subscriber(write)
 
@@ -143,12 +136,3 @@ class WriteLog:
     def since(self, revision: int) -> list[Write]:
         """Return the writes after a revision."""
         return [write for write in self if write.revision > revision]
-
-    def by(self, user: str) -> list[Write]:
-        """Return the writes made by a user."""
-        return [write for write in self if write.user == user]
-
-    def clear(self) -> None:
-        """Remove all writes and reset `dropped`."""
-        self._writes.clear()
-        self._total = 0

@@ -5,10 +5,8 @@ The simulators are the other components: controllers, scheduler, kubelets and ex
 
 from __future__ import annotations
 
-import asyncio
-import signal
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Self, TextIO
+from typing import TYPE_CHECKING, Self
 
 import yaml
 
@@ -97,27 +95,3 @@ class LocalControlPlane:
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
-
-
-def stop_event_on_signal() -> asyncio.Event:
-    """Install handlers for SIGTERM and SIGINT, and return the event that they set."""
-    stop = asyncio.Event()
-    loop = asyncio.get_running_loop()
-    for signal_number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(signal_number, stop.set)
-    return stop
-
-
-async def serve(options: ControlPlaneOptions, out: TextIO) -> None:
-    """Run a control plane until SIGTERM or SIGINT, and print its URL and kubeconfig path.
-
-    Raises:
-        OSError: A port is in use.
-    """
-    stop = stop_event_on_signal()
-    async with LocalControlPlane(options) as plane:
-        out.write(f"API server   {plane.url}\n")
-        if options.kubeconfig is not None:
-            out.write(f"kubeconfig   {options.kubeconfig}   (kubectl --kubeconfig {options.kubeconfig} get nodes)\n")
-        out.flush()
-        await stop.wait()

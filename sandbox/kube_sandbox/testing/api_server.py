@@ -1,4 +1,4 @@
-"""Runs the embedded API server for tests, either on a background thread or on the current event loop."""
+"""Runs the embedded API server for tests, on a background thread."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from kube_sandbox.apiserver import ApiServer, ApiServerOptions, Fault, Write
 from kube_sandbox.testing.sync import SyncClient
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+    from collections.abc import Callable, Coroutine, Iterator
 
     from kube_sandbox.clock import SandboxClock
 
@@ -127,15 +127,3 @@ def running_api_server(
         finally:
             loop.call_soon_threadsafe(stop.set)
             thread.join(_TIMEOUT)
-
-
-@contextlib.asynccontextmanager
-async def local_api_server(
-    clock: SandboxClock | None = None, options: ApiServerOptions | None = None
-) -> AsyncIterator[ApiServer]:
-    """Run an API server on the current event loop, without opening a socket."""
-    server = ApiServer(clock, options)
-    try:
-        yield server
-    finally:
-        await server.stop()

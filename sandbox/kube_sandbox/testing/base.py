@@ -5,12 +5,9 @@ from __future__ import annotations
 import contextlib
 import functools
 import itertools
-import os
-import sys
 import uuid
 from abc import ABC, abstractmethod
 from dataclasses import replace
-from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
 
 import orjson
@@ -22,17 +19,13 @@ from kube_sandbox.testing.sync import BackgroundLoop, SyncClient, eventually
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from pathlib import Path
 
     from kube_sandbox.cluster.simulators import SimulatorOptions
     from kube_sandbox.kubeconfig import KubeconfigContext
-    from kube_sandbox.testing.api_server import RunningApiServer
 
 T = TypeVar("T")
 _SERVICE_ACCOUNT_PREFIX: Final = "system:serviceaccount:"
-
-
-class NotEmbeddedError(Exception):
-    """A feature of the embedded control plane was requested from another type of control plane."""
 
 
 class ControlPlane(ABC):
@@ -44,10 +37,7 @@ class ControlPlane(ABC):
     Attributes:
         kubeconfig: The path of an admin kubeconfig. It is a private copy, so a test may modify it.
         url: The server's base URL.
-        description: A short description of the control plane, for error messages.
     """
-
-    description: str
 
     def __init__(self, context: KubeconfigContext, folder: Path) -> None:
         """Wrap a running server.
@@ -69,22 +59,6 @@ class ControlPlane(ABC):
         path.touch(mode=0o600)
         path.write_bytes(orjson.dumps(context.to_json()))
         return path
-
-    def environment(self, kubeconfig: Path | None = None) -> dict[str, str]:
-        """Return this process's environment with KUBECONFIG set, for a program that a test starts.
-
-        PATH starts with this Python's directory, so that programs installed with pip are found. kubectl gets its own
-        cache directory, because another server may have used the same port before.
-
-        Args:
-            kubeconfig: The kubeconfig to use. Defaults to the admin kubeconfig.
-        """
-        return {
-            **os.environ,
-            "KUBECONFIG": str(kubeconfig or self.kubeconfig),
-            "KUBECACHEDIR": str(self._folder / "cache"),
-            "PATH": os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)]),
-        }
 
     @functools.cached_property
     def minor(self) -> int:
@@ -130,7 +104,7 @@ class ControlPlane(ABC):
     def install_crds(self, *paths: Path | str) -> None:
         """Install the CRDs from files or directories, and wait until the server serves them.
 
-        Existing CRDs are updated. The CRDs are never removed, not even from an existing cluster.
+        Existing CRDs are updated. The CRDs are never removed.
 
         Raises:
             ValueError: The paths contain no CRD.
@@ -155,18 +129,14 @@ class ControlPlane(ABC):
     def namespace(self) -> Iterator[str]:
         """Create a namespace for the block and yield its name.
 
-        The namespace and its contents are deleted afterwards, without waiting for finalizers. To test an operator's
-        cleanup, delete the object in the test and wait for it to disappear.
+        The namespace and its contents are deleted afterwards, without waiting for finalizers.
         """
         name = f"test-{uuid.uuid4().hex[:10]}"
-        self._create_namespace(name)
+        self.client.create(resources.path(resources.NAMESPACES), {"metadata": {"name": name}})
         try:
             yield name
         finally:
             self._remove_namespace(name)
-
-    @abstractmethod
-    def _create_namespace(self, name: str) -> None: ...
 
     @abstractmethod
     def _remove_namespace(self, name: str) -> None: ...
@@ -200,18 +170,6 @@ class ControlPlane(ABC):
     @abstractmethod
     def _run_simulators(self, options: SimulatorOptions) -> contextlib.AbstractContextManager[tuple[str, ...]]:
         """Run the simulators for the block, and yield the names of the nodes that they register."""
-
-    @property
-    def server(self) -> RunningApiServer:
-        """The embedded API server, which gives access to its faults, write log and clock.
-
-        Raises:
-            NotEmbeddedError: This control plane is not the embedded one.
-        """
-        raise NotEmbeddedError(
-            f"fault injection, the write log and the cluster's clock need the embedded control plane, but this is "
-            f"{self.description}. Leave such tests out with: pytest -m any_control_plane"
-        )
 
     def close(self) -> None:
         """Close all clients."""

@@ -87,7 +87,11 @@ class ObservedCluster:
         """Start the control plane with these machines and install the CRDs."""
         file = self.directory / "machines.yaml"
         file.write_text(json.dumps({"machines": machines}))
-        self.children.start("control plane", ["sandbox", f"--data-dir={self.directory}", f"--machines={file}"])
+        self.children.start(
+            "control plane",
+            [f"--data-dir={self.directory}", f"--machines={file}"],
+            module="homelab_simulation.run_sandbox",
+        )
         until((self.directory / "sandbox.json").exists)
         self.connect(self.directory / "kubeconfig")
 

@@ -1,4 +1,4 @@
-"""Tests of the sandbox's public pytest fixtures."""
+"""Tests of the control plane fixtures."""
 
 from dataclasses import replace
 

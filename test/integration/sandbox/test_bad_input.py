@@ -29,7 +29,7 @@ def test_expired_continue_token_returns_410_with_new_token(server, wire, api, no
         api.create(CONFIG_MAPS, {"metadata": {"name": name}})
     token = api.list(CONFIG_MAPS, limit=1)["metadata"]["continue"]
     api.create(CONFIG_MAPS, {"metadata": {"name": "stale-c"}})
-    server.run(server.server.faults.forget_history)
+    server.run(server.server.store.forget_history)
     status, answer = wire.send("GET", f"{CONFIG_MAPS}?limit=1&continue={token}")
     assert (status, answer["reason"]) == (410, "Expired")
     status, answer = wire.send("GET", f"{CONFIG_MAPS}?continue={answer['metadata']['continue']}")

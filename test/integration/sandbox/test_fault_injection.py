@@ -45,7 +45,7 @@ def current_resource_version(api, path):
     ],
 )
 def test_error_fault_fires_count_times_without_writing(server, api, maps, fault, code, reason):
-    server.add_fault(Fault.from_json({"verb": "create", "resource": "configmaps", "count": 2, **fault}))
+    server.add_fault(Fault(verb="create", resource="configmaps", count=2, **fault))
     for _ in range(2):
         with pytest.raises(ApiStatusError) as caught:
             api.create(maps, {"metadata": {"name": "x"}})
@@ -90,11 +90,10 @@ def test_dropped_reply_closes_http_connection(server, maps):
         assert answer.status == 200
 
 
-def test_same_seed_fails_same_requests(maps):
-    def run(seed):
+def test_random_fault_fails_the_same_requests_in_each_run(maps):
+    def run():
         with running_api_server() as server:
             api = server.client()
-            server.run(lambda: server.server.faults.seed(seed))
             server.add_fault(Fault(kind="error", verb="create", probability=0.5))
             found = []
             for number in range(30):
@@ -105,9 +104,8 @@ def test_same_seed_fails_same_requests(maps):
                     found.append(False)
             return found
 
-    first = run(7)
-    assert run(7) == first
-    assert run(8) != first
+    first = run()
+    assert run() == first
     assert 5 < sum(first) < 25
 
 
@@ -158,39 +156,16 @@ def test_duplicated_and_delayed_events_stay_in_order(server, api, maps):
     assert watch(server, maps, start) == [("ADDED", "a"), ("ADDED", "b"), ("ADDED", "b"), ("ADDED", "c")]
 
 
-def test_small_event_log_forces_relist(server, api, maps):
+def test_compaction_forces_relist(server, api, maps):
     start = current_resource_version(api, maps)
-    size = server.run(lambda: server.server.store.log_size)
-    server.run(lambda: server.server.faults.limit_log(1))
     for name in "ab":
         api.create(maps, {"metadata": {"name": name}})
+    server.run(server.server.store.forget_history)
     assert watch(server, maps, start) == [("ERROR", 410)]
-    server.run(lambda: server.server.faults.limit_log(size))
 
 
-def call(server, method, path, body=None):
-    data = None if body is None else json.dumps(body).encode()
-    request = urllib.request.Request(server.url + path, data, method=method)
-    try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            return answer.status, json.load(answer)
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code, json.load(error)
-
-
-def test_faults_and_write_log_are_available_over_http(server, api, maps):
-    status, answer = call(server, "POST", "/sandbox/faults", {"kind": "error", "verb": "delete", "code": 503})
-    assert status == 201
+def test_write_log_is_available_over_http(api, maps):
     api.create(maps, {"metadata": {"name": "x"}})
-    with pytest.raises(ApiStatusError):
-        api.delete(f"{maps}/x")
-    rules = call(server, "GET", "/sandbox/faults")[1]["faults"]
-    assert [(rule["id"], rule["kind"], rule["hits"]) for rule in rules] == [(answer["id"], "error", 1)]
-    assert call(server, "DELETE", f"/sandbox/faults/{answer['id']}")[0] == 200
-    assert call(server, "DELETE", f"/sandbox/faults/{answer['id']}")[0] == 404
     api.delete(f"{maps}/x")
-    writes = call(server, "GET", "/sandbox/writes?resource=configmaps")[1]["writes"]
+    writes = api.get("/sandbox/writes", resource="configmaps")["writes"]
     assert [(write["verb"], write["name"]) for write in writes][-2:] == [("create", "x"), ("delete", "x")]
-    status, answer = call(server, "POST", "/sandbox/faults", {"kind": "error", "probability": 3})
-    assert (status, answer["message"]) == (400, "fault: probability 3 must be between 0 and 1")

@@ -1,13 +1,9 @@
-"""Tests of the sandbox over HTTP, run in a thread or a subprocess with accelerated real time."""
+"""Tests of the sandbox over HTTP, run in a thread with accelerated real time."""
 
 import json
-import signal
 import socket
-import subprocess
-import sys
 import urllib.error
 import urllib.request
-from pathlib import Path
 
 import pytest
 
@@ -82,63 +78,3 @@ def test_start_fails_when_port_is_in_use():
         hosted = HostedControlPlane(ControlPlaneOptions(port=port))
         with pytest.raises(OSError, match=r"(?i)address already in use"):
             hosted.start()
-
-
-class Process:
-    def __init__(self, folder, *arguments):
-        self.kubeconfig = folder / "kubeconfig"
-        command = [sys.executable, "-m", "kube_sandbox", "--kubeconfig", str(self.kubeconfig), *arguments]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, cwd=folder)
-
-    def lines(self):
-        return {line.split()[0]: line.split()[1:] for line in (self.process.stdout.readline() for _ in range(2))}
-
-    def end(self, number=signal.SIGTERM):
-        self.process.send_signal(number)
-        _, err = self.process.communicate(timeout=30)
-        return self.process.returncode, err
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_command_serves_until_signalled(tmp_path, number):
-    process = Process(tmp_path, "--nodes", "1", "--speed", "20")
-    try:
-        lines = process.lines()
-        url = lines["API"][1]
-        assert "kube-node-lease" in read(f"{url}/api/v1/namespaces")
-        with urllib.request.urlopen(f"{url}/api/v1/nodes?watch=true", timeout=30) as events:
-            assert any(b'"name":"node-1"' in line for line in events)
-        assert process.kubeconfig.exists()
-        code, err = process.end(number)
-        assert code == 0
-        assert "Traceback" not in err
-    finally:
-        process.process.kill()
-        process.process.communicate()
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("arguments", "message"),
-    [
-        (["--speed", "0"], "speed 0.0 must be greater than 0"),
-        (["--attach", "none.kubeconfig"], "none.kubeconfig: No such file or directory"),
-        (["--attach", "bad.yaml"], "bad.yaml: not a kubeconfig"),
-    ],
-)
-def test_invalid_option_exits_with_one_line_error(tmp_path, arguments, message):
-    Path(tmp_path, "bad.yaml").write_text("- a list\n")
-    process = Process(tmp_path, *arguments)
-    _, err = process.process.communicate(timeout=60)
-    assert process.process.returncode == 1
-    assert message in err
-    assert len(err.strip().splitlines()) == 1
-
-
-@pytest.mark.exhaustive
-def test_help_describes_limitations():
-    command = [sys.executable, "-m", "kube_sandbox", "--help"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
-    assert "no containers or isolation" in done.stdout
-    assert "runs with your permissions" in done.stdout

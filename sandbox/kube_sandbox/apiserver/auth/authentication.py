@@ -6,7 +6,6 @@ permissions if RBAC is disabled.
 
 from __future__ import annotations
 
-import csv
 import secrets
 from typing import TYPE_CHECKING
 from urllib.parse import unquote
@@ -17,7 +16,6 @@ from kube_sandbox.apiserver.request import ADMIN, ANONYMOUS, ApiRequest, User
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
-    from pathlib import Path
 
 _AUTHENTICATED = "system:authenticated"
 _SERVICE_ACCOUNT_PREFIX = "system:serviceaccount:"
@@ -35,24 +33,6 @@ def authenticated_user(
     return User(name, tuple(dict.fromkeys(all_groups)), uid, extra or {})
 
 
-def read_token_file(path: Path) -> dict[str, User]:
-    """Read a kube-apiserver static token file, with lines of the form `token,user,uid,"group1,group2"`.
-
-    Raises:
-        ValueError: A line has fewer than three columns.
-    """
-    users = {}
-    with path.open(newline="") as lines:
-        for number, row in enumerate(csv.reader(lines), 1):
-            if not row or not row[0].strip():
-                continue
-            if len(row) < 3:
-                raise ValueError(f"{path}, line {number}: a token needs three columns: token,user,uid and maybe groups")
-            groups = row[3].split(",") if len(row) > 3 and row[3] else []
-            users[row[0]] = authenticated_user(row[1], groups, row[2])
-    return users
-
-
 class Authenticator:
     """Determines the user of a request."""
 
@@ -60,18 +40,16 @@ class Authenticator:
         self,
         authorizer: Authorizer,
         lookup_service_account: Callable[[str], User | None],
-        tokens: dict[str, User] | None = None,
     ) -> None:
         """Create an authenticator.
 
         Args:
             authorizer: Authorizes impersonation.
             lookup_service_account: Returns the user of a ServiceAccount token, or None if the token is invalid.
-            tokens: The users of static tokens, by token.
         """
         self._authorizer = authorizer
         self._lookup_service_account = lookup_service_account
-        self._tokens = dict(tokens or {})
+        self._tokens: dict[str, User] = {}
 
     def issue(self, user: User) -> str:
         """Issue a new bearer token for a user."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from kube_sandbox.apimachinery.status import bad_request, invalid, invalid_value
+from kube_sandbox.apimachinery.status import invalid, invalid_value
 from kube_sandbox.apiserver.auth.rbac import AuthorizationAttributes, Authorizer
 from kube_sandbox.apiserver.handlers.options import parse_write_options
 from kube_sandbox.apiserver.presentation.negotiation import negotiate
@@ -49,12 +49,12 @@ class ReviewHandler:
             body["status"] = {"authenticated": True, "user": user_info(user)} if user else {"user": {}}
         elif kind == "SelfSubjectRulesReview":
             body["status"] = self._rules_review_status(call.user, (body.get("spec") or {}).get("namespace", ""))
-        else:  # SubjectAccessReview, LocalSubjectAccessReview or SelfSubjectAccessReview.
+        else:  # SubjectAccessReview or SelfSubjectAccessReview.
             spec = body.get("spec") or {}
             _validate_access_review(kind, spec)
             is_self_review = kind == "SelfSubjectAccessReview"
             user = call.user if is_self_review else User(spec.get("user", ""), tuple(spec.get("groups") or ()))
-            body["status"] = {"allowed": self._authorizer.is_allowed(user, _parse_attributes(call, spec))}
+            body["status"] = {"allowed": self._authorizer.is_allowed(user, _parse_attributes(spec))}
         return make_response(body, 201, negotiate(call.request.headers.get("accept", "")))
 
     def _rules_review_status(self, user: User, namespace: str) -> JsonObject:
@@ -86,16 +86,12 @@ def _validate_access_review(kind: str, spec: JsonObject) -> None:
         raise invalid(kind="", group="authorization.k8s.io", name="", causes=problems)
 
 
-def _parse_attributes(call: ApiCall, spec: JsonObject) -> AuthorizationAttributes:
+def _parse_attributes(spec: JsonObject) -> AuthorizationAttributes:
     non_resource = spec.get("nonResourceAttributes")
     if non_resource is not None:
         return AuthorizationAttributes(non_resource.get("verb", ""), path=non_resource.get("path", ""))
     resource: JsonObject = spec["resourceAttributes"]
-    attributes = AuthorizationAttributes(**{field: resource.get(field, "") for field in _RESOURCE_ATTRIBUTE_FIELDS})
-    # LocalSubjectAccessReview is the only namespaced review.
-    if call.resource.namespaced and attributes.namespace != call.target.namespace:
-        raise bad_request("spec.resourceAttributes.namespace must match the namespace of the path")
-    return attributes
+    return AuthorizationAttributes(**{field: resource.get(field, "") for field in _RESOURCE_ATTRIBUTE_FIELDS})
 
 
 def user_info(user: User) -> JsonObject:

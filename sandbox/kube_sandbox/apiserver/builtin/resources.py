@@ -8,7 +8,6 @@ from kube_sandbox.apiserver.builtin import selectable_fields
 from kube_sandbox.apiserver.builtin.printers import cells, columns
 from kube_sandbox.apiserver.builtin.strategies import (
     admission_policies,
-    autoscaling,
     basic,
     disruption_budgets,
     events,
@@ -64,8 +63,6 @@ _STORED_KINDS: list[tuple[str, str, str, str, tuple[str, ...], bool, bool, Strat
     ("", "core.v1", "Secret", "secrets", (), True, False, basic.SECRET),
     ("", "core.v1", "ServiceAccount", "serviceaccounts", ("sa",), True, False, basic.SERVICE_ACCOUNT),
     ("", "core.v1", "Service", "services", ("svc",), True, True, services.SERVICE),
-    ("", "core.v1", "Endpoints", "endpoints", ("ep",), True, False, networking.ENDPOINTS),
-    ("", "core.v1", "PodTemplate", "podtemplates", (), True, False, workloads.POD_TEMPLATE),
     (
         "",
         "core.v1",
@@ -77,7 +74,6 @@ _STORED_KINDS: list[tuple[str, str, str, str, tuple[str, ...], bool, bool, Strat
         workloads.REPLICATION_CONTROLLER,
     ),
     ("", "core.v1", "ResourceQuota", "resourcequotas", ("quota",), True, True, Strategy()),
-    ("", "core.v1", "LimitRange", "limitranges", ("limits",), True, False, Strategy()),
     ("", "core.v1", "PersistentVolume", "persistentvolumes", ("pv",), False, True, storage.PERSISTENT_VOLUME),
     (
         "",
@@ -94,27 +90,6 @@ _STORED_KINDS: list[tuple[str, str, str, str, tuple[str, ...], bool, bool, Strat
     ("apps", "apps.v1", "ReplicaSet", "replicasets", ("rs",), True, True, workloads.REPLICA_SET),
     ("apps", "apps.v1", "DaemonSet", "daemonsets", ("ds",), True, True, workloads.DAEMON_SET),
     ("apps", "apps.v1", "StatefulSet", "statefulsets", ("sts",), True, True, workloads.STATEFUL_SET),
-    ("apps", "apps.v1", "ControllerRevision", "controllerrevisions", (), True, False, Strategy()),
-    (
-        "autoscaling",
-        "autoscaling.v2",
-        "HorizontalPodAutoscaler",
-        "horizontalpodautoscalers",
-        ("hpa",),
-        True,
-        True,
-        autoscaling.HPA_V2,
-    ),
-    (
-        "autoscaling",
-        "autoscaling.v1",
-        "HorizontalPodAutoscaler",
-        "horizontalpodautoscalers",
-        ("hpa",),
-        True,
-        True,
-        autoscaling.HPA_V1,
-    ),
     ("batch", "batch.v1", "Job", "jobs", (), True, True, jobs.JOB),
     ("batch", "batch.v1", "CronJob", "cronjobs", ("cj",), True, True, jobs.CRON_JOB),
     ("coordination.k8s.io", "coordination.v1", "Lease", "leases", (), True, False, basic.LEASE),
@@ -163,7 +138,6 @@ _STORED_KINDS: list[tuple[str, str, str, str, tuple[str, ...], bool, bool, Strat
         False,
         networking.INGRESS_CLASS,
     ),
-    ("discovery.k8s.io", "discovery.v1", "EndpointSlice", "endpointslices", (), True, False, networking.ENDPOINT_SLICE),
     ("node.k8s.io", "node.v1", "RuntimeClass", "runtimeclasses", (), False, False, Strategy()),
     ("storage.k8s.io", "storage.v1", "StorageClass", "storageclasses", ("sc",), False, False, storage.STORAGE_CLASS),
     ("storage.k8s.io", "storage.v1", "CSIDriver", "csidrivers", (), False, False, storage.CSI_DRIVER),
@@ -223,26 +197,23 @@ _STORED_KINDS: list[tuple[str, str, str, str, tuple[str, ...], bool, bool, Strat
 ]
 # These resources define their own Name column.
 _CUSTOM_NAME_COLUMN = {"events", "ingressclasses", "storageclasses"}
-_DEPRECATED = {"endpoints": "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"}
 # API versions that are stored as another version, with their (to_storage, from_storage) conversions.
 _CONVERSIONS = {
     ("events.k8s.io", "v1"): (events.to_core, events.from_core),
-    ("autoscaling", "v1"): (autoscaling.v1_to_v2, autoscaling.v2_to_v1),
 }
 # Review resources support only `create` and are never stored.
-# Each entry is (API group, package, kind, plural, namespaced).
+# Each entry is (API group, package, kind, plural).
 _REVIEWS = [
-    ("authorization.k8s.io", "authorization.v1", "SelfSubjectAccessReview", "selfsubjectaccessreviews", False),
-    ("authorization.k8s.io", "authorization.v1", "SubjectAccessReview", "subjectaccessreviews", False),
-    ("authorization.k8s.io", "authorization.v1", "LocalSubjectAccessReview", "localsubjectaccessreviews", True),
-    ("authorization.k8s.io", "authorization.v1", "SelfSubjectRulesReview", "selfsubjectrulesreviews", False),
-    ("authentication.k8s.io", "authentication.v1", "SelfSubjectReview", "selfsubjectreviews", False),
-    ("authentication.k8s.io", "authentication.v1", "TokenReview", "tokenreviews", False),
+    ("authorization.k8s.io", "authorization.v1", "SelfSubjectAccessReview", "selfsubjectaccessreviews"),
+    ("authorization.k8s.io", "authorization.v1", "SubjectAccessReview", "subjectaccessreviews"),
+    ("authorization.k8s.io", "authorization.v1", "SelfSubjectRulesReview", "selfsubjectrulesreviews"),
+    ("authentication.k8s.io", "authentication.v1", "SelfSubjectReview", "selfsubjectreviews"),
+    ("authentication.k8s.io", "authentication.v1", "TokenReview", "tokenreviews"),
 ]
 # The resources that `kubectl get all` lists.
 _CATEGORY_ALL = {
     "pods", "services", "deployments", "replicasets", "replicationcontrollers", "daemonsets", "statefulsets", "jobs",
-    "cronjobs", "horizontalpodautoscalers",
+    "cronjobs",
 }  # fmt: skip
 _SCALABLE = {"deployments", "replicasets", "replicationcontrollers", "statefulsets"}
 
@@ -293,10 +264,9 @@ def builtin_resources() -> list[Resource]:
                 to_storage=to_storage,
                 from_storage=from_storage,
                 scale=_SCALE_PATHS if plural in _SCALABLE else None,
-                deprecation=_DEPRECATED.get(plural, ""),
             )
         )
-    for group, package, kind, plural, namespaced in _REVIEWS:
+    for group, package, kind, plural in _REVIEWS:
         resources.append(
             Resource(
                 group=group,
@@ -304,7 +274,7 @@ def builtin_resources() -> list[Resource]:
                 plural=plural,
                 singular=kind.lower(),
                 kind=kind,
-                namespaced=namespaced,
+                namespaced=False,
                 shape=shape_of(f"{package}.{kind}"),
                 collection=f"{group}/{plural}",
                 verbs=("create",),

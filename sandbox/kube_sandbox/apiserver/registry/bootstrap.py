@@ -53,17 +53,15 @@ _PRIORITY_CLASSES = {"system-cluster-critical": 2_000_000_000, "system-node-crit
 def bootstrap(state: ServerState) -> None:
     """Create the system namespaces, the default RBAC objects and the system PriorityClasses.
 
-    Objects restored from an earlier run are not changed. On a new store, the change log is emptied afterwards.
+    The change log is emptied afterwards.
     A watch from one of the first revisions then fails as expired, as on a cluster that has been running for a while.
     """
     now = state.timestamp()
 
-    def create_if_missing(
+    def create(
         collection: str, api_version: str, kind: str, name: str, content: dict[str, object], labels: dict[str, str]
     ) -> None:
         key = Key("", name)
-        if state.store.collection(collection).get(key) is not None:
-            return
         metadata: dict[str, object] = {"name": name, "uid": str(uuid.uuid4()), "creationTimestamp": now}
         if labels:
             metadata["labels"] = labels
@@ -71,25 +69,17 @@ def bootstrap(state: ServerState) -> None:
 
     for name in SYSTEM_NAMESPACES:
         content = {"spec": {"finalizers": ["kubernetes"]}, "status": {"phase": "Active"}}
-        create_if_missing("/namespaces", "v1", "Namespace", name, content, {"kubernetes.io/metadata.name": name})
+        create("/namespaces", "v1", "Namespace", name, content, {"kubernetes.io/metadata.name": name})
     labels = {"kubernetes.io/bootstrapping": "rbac-defaults"}
     for name, rules in _ROLES.items():
-        create_if_missing(
-            f"{_RBAC_GROUP}/clusterroles", f"{_RBAC_GROUP}/v1", "ClusterRole", name, {"rules": rules}, labels
-        )
+        create(f"{_RBAC_GROUP}/clusterroles", f"{_RBAC_GROUP}/v1", "ClusterRole", name, {"rules": rules}, labels)
     for name, groups in _BINDINGS.items():
         content = {
             "roleRef": {"apiGroup": _RBAC_GROUP, "kind": "ClusterRole", "name": name},
             "subjects": [{"apiGroup": _RBAC_GROUP, "kind": "Group", "name": group} for group in groups],
         }
-        create_if_missing(
-            f"{_RBAC_GROUP}/clusterrolebindings", f"{_RBAC_GROUP}/v1", "ClusterRoleBinding", name, content, labels
-        )
+        create(f"{_RBAC_GROUP}/clusterrolebindings", f"{_RBAC_GROUP}/v1", "ClusterRoleBinding", name, content, labels)
     for name, value in _PRIORITY_CLASSES.items():
         content = {"value": value, "preemptionPolicy": "PreemptLowerPriority"}
-        create_if_missing(
-            "scheduling.k8s.io/priorityclasses", "scheduling.k8s.io/v1", "PriorityClass", name, content, labels={}
-        )
-    is_new_store = state.store.oldest_revision == 1
-    if is_new_store:
-        state.store.forget_history()
+        create("scheduling.k8s.io/priorityclasses", "scheduling.k8s.io/v1", "PriorityClass", name, content, labels={})
+    state.store.forget_history()

@@ -1,7 +1,7 @@
 """The CRD controller: registers custom resources, sets CRD conditions and finalizes deleted CRDs.
 
-It reacts to changes in the store, so it also works for CRDs restored after a restart. It runs synchronously within each
-commit, so a resource is served by the time the client receives the response to creating its CRD.
+It runs synchronously within each commit, so a resource is served by the time the client receives the response to
+creating its CRD.
 """
 
 from __future__ import annotations
@@ -42,9 +42,7 @@ class CrdController:
         self._crd_by_collection: dict[str, str] = {}
 
     def start(self) -> None:
-        """Register the stored CRDs and subscribe to changes."""
-        for stored in self._state.store.collection(CRD_COLLECTION).items():
-            self._register(stored.load())
+        """Subscribe to changes."""
         self._state.store.listeners.append(self.on_change)
 
     def on_change(self, change: Change) -> None:

@@ -3,7 +3,7 @@
 Each commit gets the next revision. Watchers receive a change only after the object is readable. Older revisions can be
 read as long as the change log covers them.
 
-A watcher receives the changes of one collection for a watch request. A listener is a callback, such as the journal,
+A watcher receives the changes of one collection for a watch request. A listener is a callback
 that is called for every commit in any collection.
 
 The store is not thread-safe. It is used from one asyncio event loop and never awaits, so every call is atomic.
@@ -95,16 +95,6 @@ class Store:
         # The oldest revision that watches and snapshots can start from.
         self.oldest_revision = 1
         self.listeners: list[Callable[[Change], None]] = []
-
-    @property
-    def log_size(self) -> int:
-        """The maximum number of changes in the log."""
-        return self._log_size
-
-    @log_size.setter
-    def log_size(self, size: int) -> None:
-        self._log_size = size
-        self._trim_log()
 
     def collection(self, name: str) -> Collection:
         """Return a collection by name (`group/plural`), creating it on first use."""
@@ -199,31 +189,18 @@ class Store:
         self._log.clear()
         self.oldest_revision = self.revision
 
-    def replay(self, change: Change) -> None:
-        """Apply a change from the journal without notifying watchers or listeners."""
-        collection = self.collection(change.collection)
-        if change.type == "DELETED":
-            collection.remove(change.stored.key)
-        else:
-            collection.upsert(change.stored)
-        self.revision = change.revision
-        self._append_to_log(collection, change)
-
     def _commit(self, change: Change) -> Change:
         collection = self.collection(change.collection)
         self.revision = change.revision
-        self._append_to_log(collection, change)
+        collection.log.append(change)
+        self._log.append(change)
+        self._trim_log()
         # Notify watchers first. A listener may commit another change, and watchers must see both in order.
         for watcher in collection.watchers:
             watcher.push(change)
         for listener in self.listeners:
             listener(change)
         return change
-
-    def _append_to_log(self, collection: Collection, change: Change) -> None:
-        collection.log.append(change)
-        self._log.append(change)
-        self._trim_log()
 
     def _trim_log(self) -> None:
         while len(self._log) > self._log_size:

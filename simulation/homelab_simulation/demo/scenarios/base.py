@@ -115,7 +115,7 @@ class Scenario(ABC):
             directory: An existing directory for logs, the kubeconfig and certificates.
             children: Starts the processes.
             screen: Displays the progress.
-            machines: The simulated machines, in the format of `homelab-autoscaler sandbox --machines`.
+            machines: The simulated machines, in the format of `machines_from_file`.
             manager_flags: Additional flags for the manager.
         """
         self._options = options
@@ -199,11 +199,11 @@ class Scenario(ABC):
         self._children.start(
             "control plane",
             [
-                "sandbox",
                 f"--data-dir={self._directory}",
                 f"--machines={machines}",
                 f"--time-factor={self._options.time_factor:g}",
             ],
+            module="homelab_simulation.run_sandbox",
         )
         self._wait(endpoints_file.exists, "the control plane did not start", START_TIMEOUT)
         published = json.loads(endpoints_file.read_text(encoding="utf-8"))

@@ -31,7 +31,7 @@ def test_stop_closes_a_tls_connection_whose_client_does_not_answer():
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
 
     async def connect_and_stop(client):
-        server = ApiServer(options=ApiServerOptions(tls=True))
+        server = ApiServer(options=ApiServerOptions(rbac=True))
         address = urlsplit(await server.start())
         await asyncio.to_thread(client.connect, (address.hostname, address.port))
         client.sendall(b"GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n")

@@ -5,7 +5,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_sandbox.apiserver.store import ExpiredRevisionError, Key, Store, Watcher
-from kube_sandbox.apiserver.store.journal import Journal, JournalError
 
 NAMES = "abcde"
 
@@ -76,92 +75,6 @@ def test_replaying_changes_on_old_snapshot_gives_current_state(script, data):
             assert (change.type == "ADDED") == (change.stored.key.name not in state)
             state[change.stored.key.name] = change.stored.load()["value"]
     assert state == values_by_name(store.collection("things").items())
-
-
-@pytest.mark.exhaustive
-@given(commands, commands)
-def test_restart_preserves_objects_revisions_and_history(tmp_path_factory, before, after):
-    folder = tmp_path_factory.mktemp("journal")
-    state, revision, history = {}, 1, {}
-    for script in (before, after):
-        store = Store()
-        journal = Journal(folder)
-        store.listeners.append(journal.append)
-        journal.load(store)
-        assert (values_by_name(store.collection("things").items()), store.revision) == (state, revision)
-        for old, old_state in history.items():
-            if old >= store.oldest_revision:
-                assert values_by_name(store.snapshot("things", old)) == old_state
-        history = run_commands_from(store, script, state)
-        state, revision = history[store.revision], store.revision
-        journal.close()
-
-
-def run_commands_from(store, script, state):
-    history = {store.revision: state}
-    for command, name, value in script:
-        if command == "put":
-            put(store, name, value)
-            state = {**state, name: value}
-        elif name in state:
-            store.delete("things", Key("ns", name))
-            state = {key: item for key, item in state.items() if key != name}
-        history[store.revision] = state
-    return history
-
-
-def test_truncated_last_journal_line_is_discarded(tmp_path):
-    journal, store = Journal(tmp_path), Store()
-    store.listeners.append(journal.append)
-    journal.load(store)
-    put(store, "a", 1)
-    put(store, "b", 2)
-    journal.close()
-    path = tmp_path / "journal.jsonl"
-    path.write_bytes(path.read_bytes()[:-10])
-    again, reread = Store(), Journal(tmp_path)
-    reread.load(again)
-    reread.close()
-    assert values_by_name(again.collection("things").items()) == {"a": 1}
-
-
-def test_corrupt_journal_line_is_reported_with_line_number(tmp_path):
-    journal, store = Journal(tmp_path), Store()
-    store.listeners.append(journal.append)
-    journal.load(store)
-    put(store, "a", 1)
-    journal.close()
-    path = tmp_path / "journal.jsonl"
-    path.write_bytes(b"nonsense\n" + path.read_bytes())
-    again = Journal(tmp_path)
-    with pytest.raises(JournalError, match="line 1"):
-        again.load(Store())
-    again.close()
-
-
-def test_journal_directory_is_locked_while_open(tmp_path):
-    first = Journal(tmp_path)
-    with pytest.raises(JournalError, match="in use by another process"):
-        Journal(tmp_path)
-    first.close()
-    Journal(tmp_path).close()
-
-
-def test_large_journal_is_compacted_without_data_loss(tmp_path):
-    journal, store = Journal(tmp_path, limit=2_000), Store()
-    store.listeners.append(journal.append)
-    journal.load(store)
-    for value in range(200):
-        put(store, "ab"[value % 2], value)
-    assert (tmp_path / "journal.jsonl").stat().st_size < 4_000
-    journal.close()
-    again, reread = Store(), Journal(tmp_path)
-    reread.load(again)
-    reread.close()
-    assert (values_by_name(again.collection("things").items()), again.revision) == (
-        {"a": 198, "b": 199},
-        store.revision,
-    )
 
 
 def test_slow_watcher_is_marked_as_overflowed():

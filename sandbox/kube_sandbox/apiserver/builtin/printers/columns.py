@@ -184,42 +184,9 @@ def _quota(*, limits: bool) -> Cell:
     return cell
 
 
-def _hpa_reference(body: JsonObject, _now: datetime) -> str:
-    target = body["spec"]["scaleTargetRef"]
-    return f"{target['kind']}/{target['name']}"
-
-
-def _hpa_targets(body: JsonObject, _now: datetime) -> str:
-    """Format the current and target metrics of an HPA. Current values are unknown until a client sets them."""
-    targets = []
-    reported = value_at(body, "status.currentMetrics") or []
-    for index, metric in enumerate(body["spec"].get("metrics") or []):
-        source_key = metric["type"][0].lower() + metric["type"][1:]  # Type "Pods" has its details in `pods`.
-        current = value_at(reported[index], f"{source_key}.current") if index < len(reported) else None
-        name = f"{metric[source_key]['name']}: " if "name" in metric.get(source_key, {}) else ""
-        target = value_at(metric, f"{source_key}.target")
-        targets.append(f"{name}{_format_metric(current, '<unknown>')}/{_format_metric(target, '<auto>')}")
-    joined = ", ".join(targets[:2]) or NONE
-    return f"{joined} + {len(targets) - 2} more..." if len(targets) > 2 else joined
-
-
-def _format_metric(value: JsonObject | None, default: str) -> str:
-    if value and value.get("averageUtilization") is not None:
-        return f"{value['averageUtilization']}%"
-    return str((value or {}).get("averageValue") or (value or {}).get("value") or default)
-
-
 def _last_schedule(body: JsonObject, now: datetime) -> str:
     last = value_at(body, "status.lastScheduleTime")
     return format_age(last, now) if last else NONE
-
-
-def _controller_reference(body: JsonObject, _now: datetime) -> str:
-    owner = next((item for item in body["metadata"].get("ownerReferences") or [] if item.get("controller")), None)
-    if owner is None:
-        return NONE
-    group = owner["apiVersion"].rpartition("/")[0]
-    return f"{owner['kind']}{'.' if group else ''}{group}".lower() + f"/{owner['name']}"
 
 
 def _template_columns(path: str = "spec.template", selector_override: Cell | None = None) -> tuple[Column, ...]:
@@ -348,24 +315,6 @@ COLUMNS: dict[str, tuple[Column, ...]] = {
         string_column("Ready", _ready_replicas, "Ready replicas of those wanted."),
         AGE,
         *_template_columns()[:2],  # Without the Selector column.
-    ),
-    "controllerrevisions": (
-        string_column("Controller", _controller_reference, "Whose revision it is."),
-        string_column("Revision", field_cell("revision", 0), "Its number."),
-        AGE,
-    ),
-    "podtemplates": (
-        string_column("Containers", containers_cell("name", "template"), "Names of the containers."),
-        string_column("Images", containers_cell("image", "template"), "Images of the containers."),
-        string_column("Pod Labels", labels_cell("template.metadata.labels"), "Labels of its Pods."),
-    ),
-    "horizontalpodautoscalers": (
-        string_column("Reference", _hpa_reference, "What it scales."),
-        string_column("Targets", _hpa_targets, "Metrics: now, and as wanted."),
-        string_column("MinPods", lambda body, _: str(value_at(body, "spec.minReplicas") or UNSET), "The fewest Pods."),
-        string_column("MaxPods", field_cell("spec.maxReplicas", 0), "The most Pods."),
-        string_column("Replicas", field_cell("status.currentReplicas", 0), "Present Pods."),
-        AGE,
     ),
     "priorityclasses": (
         integer_column("Value", field_cell("value", 0), "The priority."),

@@ -1,4 +1,4 @@
-"""Table columns of Services, Endpoints, EndpointSlices, Ingresses, IngressClasses and NetworkPolicies."""
+"""Table columns of Services, Ingresses, IngressClasses and NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from kube_sandbox.apiserver.builtin.printers.cells import (
     AGE,
     NONE,
-    UNSET,
     field_cell,
     join_truncated,
     labels_cell,
@@ -47,26 +46,6 @@ def _service_ports(body: JsonObject, _now: datetime) -> str:
     return ",".join(format_port(port) for port in body["spec"].get("ports") or []) or NONE
 
 
-def _endpoints(body: JsonObject, _now: datetime) -> str:
-    addresses = []
-    for subset in body.get("subsets") or []:
-        # A subset without ports shows its bare addresses.
-        port_suffixes = [f":{port['port']}" for port in subset.get("ports") or []] or [""]
-        addresses += [address["ip"] + suffix for suffix in port_suffixes for address in subset.get("addresses") or []]
-    return join_truncated(addresses)
-
-
-def _slice_ports(body: JsonObject, _now: datetime) -> str:
-    return join_truncated(
-        [str(port.get("port") or port.get("name") or "*") for port in body.get("ports") or []], empty=UNSET
-    )
-
-
-def _slice_endpoints(body: JsonObject, _now: datetime) -> str:
-    addresses = [address for item in body.get("endpoints") or [] for address in item.get("addresses") or []]
-    return join_truncated(addresses, empty=UNSET)
-
-
 def _ingress_hosts(body: JsonObject, _now: datetime) -> str:
     """Return the hosts of the first three rules. The "+ N more..." suffix counts rules, even those without a host."""
     rules = body["spec"].get("rules") or []
@@ -89,13 +68,6 @@ COLUMNS: dict[str, tuple[Column, ...]] = {
         string_column("Port(s)", _service_ports, "Its ports."),
         AGE,
         string_column("Selector", labels_cell("spec.selector"), "Labels of its Pods.", priority=1),
-    ),
-    "endpoints": (string_column("Endpoints", _endpoints, "Addresses and ports behind a service."), AGE),
-    "endpointslices": (
-        string_column("AddressType", field_cell("addressType"), "IPv4, IPv6 or FQDN."),
-        string_column("Ports", _slice_ports, "The ports of every address."),
-        string_column("Endpoints", _slice_endpoints, "Addresses behind a service."),
-        AGE,
     ),
     "ingresses": (
         string_column("Class", field_cell("spec.ingressClassName", default=NONE), "Who serves it."),

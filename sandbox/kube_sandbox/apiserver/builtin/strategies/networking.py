@@ -1,4 +1,4 @@
-"""Strategies for Endpoints, EndpointSlices, Ingresses, IngressClasses and NetworkPolicies."""
+"""Strategies for Ingresses, IngressClasses and NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -16,21 +16,6 @@ if TYPE_CHECKING:
 def _default_ports(ports: Iterable[JsonObject]) -> None:
     for port in ports:
         port.setdefault("protocol", "TCP")
-
-
-def _default_endpoints(body: JsonObject) -> None:
-    for subset in body.get("subsets") or []:
-        _default_ports(subset.get("ports") or [])
-
-
-def _default_endpoint_slice(body: JsonObject) -> None:
-    _default_ports(body.get("ports") or [])
-    for port in body.get("ports") or []:
-        port.setdefault("name", "")
-
-
-def _validate_endpoint_slice(body: JsonObject) -> list[Cause]:
-    return [] if body.get("addressType") else [required("addressType")]
 
 
 def _validate_ingress(body: JsonObject) -> list[Cause]:
@@ -61,8 +46,6 @@ def _default_network_policy(body: JsonObject) -> None:
         _default_ports(rule.get("ports") or [])
 
 
-ENDPOINTS = Strategy(default=_default_endpoints)
-ENDPOINT_SLICE = Strategy(tracks_generation=True, default=_default_endpoint_slice, validate=_validate_endpoint_slice)
 INGRESS = Strategy(tracks_generation=True, validate=_validate_ingress)
 INGRESS_CLASS = Strategy(tracks_generation=True, default=_default_ingress_class)
 NETWORK_POLICY = Strategy(tracks_generation=True, default=_default_network_policy)

@@ -1,4 +1,4 @@
-"""Strategies for Deployments, ReplicaSets, DaemonSets, StatefulSets, ReplicationControllers and PodTemplates.
+"""Strategies for Deployments, ReplicaSets, DaemonSets, StatefulSets and ReplicationControllers.
 
 As in kube-apiserver, a strategy is the kind-specific part of a write, such as defaulting and validation.
 """
@@ -114,10 +114,6 @@ def _default_replication_controller(body: JsonObject) -> None:
         body["metadata"].setdefault("labels", dict(labels))
 
 
-def _default_pod_template(body: JsonObject) -> None:
-    default_pod_spec(body.setdefault("template", {}).setdefault("spec", {}))
-
-
 def _validate_workload_update(body: JsonObject, old: JsonObject) -> list[Cause]:
     new_selector, old_selector = body["spec"].get("selector"), old["spec"].get("selector")
     return [] if new_selector == old_selector else [invalid_value("spec.selector", new_selector, "field is immutable")]
@@ -140,4 +136,3 @@ STATEFUL_SET = _workload_strategy(_default_stateful_set)
 REPLICATION_CONTROLLER = Strategy(
     tracks_generation=True, orphans_by_default=True, default=_default_replication_controller
 )
-POD_TEMPLATE = Strategy(tracks_generation=True, default=_default_pod_template)
