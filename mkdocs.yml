@@ -152,7 +152,6 @@ nav:
       - design/power-drivers.md
       - design/remembered-nodes.md
       - design/node-protection.md
-      - design/takeover.md
       - design/provider.md
       - design/pod-fit.md
       - design/energy.md

@@ -67,8 +67,6 @@ FINALIZER_GROUP: Final = f"{GROUP}/group"
 """On a Group while one of its machines may be on or has an operation running, so its drain settings stay readable."""
 FINALIZER_MACHINE: Final = f"{GROUP}/machine"
 """On a claim once its startup is committed. The machine may be on, so deleting the claim must power it off."""
-FINALIZER_PREVIOUS_CONTROLLER: Final = f"{GROUP}/nodeclaim-finalizer"
-"""On a claim of homecluster-dev/homelab-autoscaler. The operator replaces or removes it in the takeover."""
 FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"
 """On a NodeReclaim. Deleting the object starts the machine's return, and the finalizer is removed afterwards."""
 
@@ -108,8 +106,6 @@ ANNOTATION_FORCE_DRAIN: Final = f"{GROUP}/force-drain"
 
 On a claim, the value is `true`. On a slot without a claim, it is the name of the current shutdown's Job.
 """
-ANNOTATION_MIGRATED: Final = f"{GROUP}/migrated"
-"""Set by `manifests migrate`, so that a new slot or claim is taken over. On a claim, the value is its earlier phase."""
 
 # Annotations on NodeReclaims
 ANNOTATION_RECLAIMED_NODE_NAME: Final = f"{GROUP}/reclaimed-node-name"

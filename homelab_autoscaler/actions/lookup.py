@@ -14,7 +14,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_mach
 from homelab_autoscaler.runtime import ApiError, KindNotServedError, get_or_none
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule, SlotSchedules
-from homelab_autoscaler.slot.takeover import MOVE_HINT
+from homelab_autoscaler.slot.leftovers import MIGRATE_HINT
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ def unreconciled_slots_warning(client: Client, slots: Iterable[Node], namespace:
     except ApiError:
         watched_namespaces = None
     if namespace == names.DEFAULT_NAMESPACE:
-        hint = MOVE_HINT
+        hint = MIGRATE_HINT
     elif watched_namespaces and namespace not in watched_namespaces:
         hint = (
             f"The operator manages machines in: {', '.join(watched_namespaces)}. Move the pool there, or set the Helm "

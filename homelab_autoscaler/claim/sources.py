@@ -134,13 +134,10 @@ MAINTENANCE: Final = ClaimSource(
 )
 ROLLOUT: Final = replace(MAINTENANCE, call=Call.ROLLOUT, description="a rollout")
 SCALE_DOWNS: Final = tuple(
-    ClaimSource(call=call, description="Cluster Autoscaler", never_powers_on=True, cancelled_first=True)
+    ClaimSource(call=call, description="Cluster Autoscaler", never_powers_on=True)
     for call in (Call.DELETE_NODES, Call.DECREASE_TARGET_SIZE)
 )
-"""homecluster-dev/homelab-autoscaler overwrites a claim's call with the scale-down call, and then deletes the claim.
-
-Until it is deleted, such a claim keeps a running machine on.
-"""
+"""The CRD accepts these calls of homecluster-dev/homelab-autoscaler, but the webhook rejects them."""
 
 SOURCES: Final = {
     source.call: source

@@ -125,9 +125,9 @@ class ClaimStatusWriter:
 
         This is the second write of the transition to ready. The claim controller repeats it after a crash.
         """
-        return claim if claim.spec.deadline_at is None else self.set_deadline(claim, None)
+        return claim if claim.spec.deadline_at is None else self._set_deadline(claim, None)
 
-    def set_deadline(self, claim: NodeClaim, deadline: datetime | None) -> NodeClaim:
+    def _set_deadline(self, claim: NodeClaim, deadline: datetime | None) -> NodeClaim:
         """Write `spec.deadlineAt`, rounded down to a second. None removes it."""
         spec = {"deadlineAt": format_time(deadline.replace(microsecond=0)) if deadline else None}
         return patch_metadata(self._client, claim, {}, spec=spec)
@@ -146,7 +146,7 @@ class ClaimStatusWriter:
         deadline = claim.spec.deadline_at
         if deadline is None or deadline >= now + window - timedelta(seconds=settings.deadline_slack):
             return
-        self.set_deadline(claim, now + window + timedelta(seconds=settings.idle_resync))
+        self._set_deadline(claim, now + window + timedelta(seconds=settings.idle_resync))
 
     def set_conditions(self, claim: NodeClaim, *changes: Condition) -> NodeClaim:
         """Merge conditions into the status. Nothing is written if they are unchanged."""
@@ -204,13 +204,6 @@ class ClaimStatusWriter:
         return self._write(
             claim, fields, [new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)]
         )
-
-    def record_inherited_startup(self, claim: NodeClaim, node_name: str) -> None:
-        """Record a startup by the previous controller, so that no second power-on is sent. Its timeouts begin now."""
-        now = format_time(self._clock.now())
-        fields = {"startedAt": now, "powerRequestedAt": now, "attempt": max(claim.status.attempt, 1)}
-        ready = {"readyAt": now, "nodeName": node_name} if claim.phase is ClaimPhase.READY else {}
-        self._write(claim, fields | ready)
 
     def reset_startup(self, claim: NodeClaim, message: str) -> None:
         """Record that the startup Job was removed before it ran, so that the startup can be retried.

@@ -37,7 +37,6 @@ class ControllerOptions(LifecycleOptions):
         cluster_api: Also manage ScheduledMachines backed by Cluster API, in all namespaces. This needs additional RBAC
             permissions.
         workload_clusters: Manage the nodes of Cluster API machines in the clusters of their kubeconfig Secrets.
-        operator_namespace: The namespace of the installed operator. Slots in it are never taken over.
         agent_namespace: The namespace of the reclaim agents.
         autoscaler_calls: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
         startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
@@ -51,7 +50,6 @@ class ControllerOptions(LifecycleOptions):
     workers: int = 4
     cluster_api: bool = False
     workload_clusters: bool = False
-    operator_namespace: str = names.DEFAULT_NAMESPACE
     agent_namespace: str = names.AGENT_NAMESPACE
     autoscaler_calls: AutoscalerCallTracker | None = None
     startup_taint_warning: Callable[[Group], str] | None = None

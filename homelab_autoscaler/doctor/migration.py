@@ -8,7 +8,7 @@ from homelab_api import names
 from homelab_api.conditions import sanitize_message
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.doctor.state import PREVIOUS_WEBHOOK
-from homelab_autoscaler.slot.takeover import MOVE_HINT, is_inherited_slot, takeover_wait
+from homelab_autoscaler.slot.leftovers import MIGRATE_HINT, describe_leftover
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
@@ -37,11 +37,7 @@ def check_migration(state: DoctorState) -> Iterator[Finding]:
     if misplaced := [slot for slot in state.slots if must_move(state, slot)]:
         listed = ", ".join(slot.name for slot in misplaced)
         message = f"The operator does not manage machines in its own namespace {misplaced[0].namespace}: {listed}."
-        yield _CHECK.failed(message, fix=MOVE_HINT)
-    for slot in state.slots:
-        if slot not in misplaced and (message := takeover_wait(slot)):
-            fix = "The operator takes the slot over when this is resolved. Until then, its machine stays as it is."
-            yield _CHECK.warning(f"{message[:1].upper()}{message[1:]}.", state.name_of(slot), fix=fix)
+        yield _CHECK.failed(message, fix=MIGRATE_HINT)
 
 
 def check_five_spot_migration(state: DoctorState) -> Iterator[Finding]:
@@ -66,5 +62,5 @@ def check_five_spot_migration(state: DoctorState) -> Iterator[Finding]:
 
 def must_move(state: DoctorState, slot: Node) -> bool:
     """Return whether the slot is in the operator's namespace, and the operator has never managed it."""
-    is_unmanaged = is_inherited_slot(slot) or is_unreconciled(slot)
+    is_unmanaged = bool(describe_leftover(slot)) or is_unreconciled(slot)
     return is_unmanaged and slot.namespace == (state.target.operator_namespace or names.DEFAULT_NAMESPACE)

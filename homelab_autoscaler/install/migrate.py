@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaimSpec
+from homelab_api.v2alpha1 import Node, NodeClaimSpec
 from homelab_api.v2alpha1.group import GroupSpec
 from homelab_api.v2alpha1.node import Pricing, SlotSpec
 from homelab_api.v2alpha1.pod import MinimalPodSpec, Volume
@@ -83,19 +83,19 @@ def find_skip_reason(old: JsonObject, mounted: Collection[tuple[str, str]] = ())
     """Return why the object does not belong in the output, or "". `mounted` comes from `find_mounted_objects`.
 
     Raises:
-        ValueError: The object's metadata or status is not a mapping.
+        ValueError: The object's metadata is not a mapping.
     """
     kind, metadata = old.get("kind"), _get_mapping(old, "metadata")
     if not is_pool_object(old) and not _is_mountable(old):
         return "it is not part of a pool"
     if metadata.get("deletionTimestamp"):
         return "it is being deleted"
-    if kind == "NodeClaim" and _get_mapping(old, "status").get("phase") in (ClaimPhase.FAILED, ClaimPhase.COMPLETED):
-        return "it has ended, and a new copy would power its machine on"
+    is_exported = "uid" in metadata
+    if kind == "NodeClaim" and (is_exported or old.get("status")):
+        return "a copy could power its machine on. The operator creates a new claim for a running machine"
     if kind == "ServiceAccount" and metadata.get("name") in PREVIOUS_OPERATOR_ACCOUNTS:
         return "it belongs to the previous operator"
     # An export of the operator's namespace also has its certificates and Helm releases, which Jobs must not read.
-    is_exported = "uid" in metadata
     if _is_mountable(old) and is_exported and (kind, str(metadata.get("name"))) not in mounted:
         return "no slot in the input uses it"
     return ""
@@ -126,18 +126,17 @@ def migrate_object(old: JsonObject, namespace: str = "") -> MigrationResult:
     spec, is_v1alpha1 = _get_mapping(old, "spec"), old["apiVersion"] == OLD_VERSION
     if kind == "NodeClaim":
         spec = _migrate_claim_spec(spec, notes)
-        if (phase := _get_mapping(old, "status").get("phase")) in (ClaimPhase.BOOTING, ClaimPhase.READY):
-            metadata.setdefault("annotations", {})[names.ANNOTATION_MIGRATED] = phase
     elif kind == "Node":
         if is_v1alpha1:
             _rename_group_label(metadata, notes)
-        else:
-            metadata.setdefault("annotations", {})[names.ANNOTATION_MIGRATED] = "true"
         spec = _migrate_slot_spec(spec, metadata["name"], notes)
     elif is_v1alpha1:
         spec = _migrate_group_spec(spec, metadata, notes)
     else:
         spec = _keep_known_fields(spec, GroupSpec, "spec", notes)
+    if kind == "Group":
+        spec["adoptRunningMachines"] = True
+        notes.append("spec.adoptRunningMachines was set, so that running machines stay on")
     if old.get("status"):
         notes.append("status was removed, because the operator writes a new one")
     return MigrationResult({"apiVersion": _VERSION, "kind": kind, "metadata": metadata, "spec": spec}, tuple(notes))
@@ -268,8 +267,6 @@ def _migrate_group_spec(old: JsonObject, metadata: JsonObject, notes: list[str])
             "scaling options were kept, but they can make Cluster Autoscaler 1.35 or later request an extra machine. "
             "Use flags in the Helm value clusterAutoscaler.extraArgs instead"
         )
-    new["adoptRunningMachines"] = True
-    notes.append("spec.adoptRunningMachines was set, so that running machines stay on")
     return new
 
 

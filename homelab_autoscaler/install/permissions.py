@@ -324,8 +324,8 @@ HOME_ASSISTANT_POOL_PERMISSIONS: Final = {
 ACTION_ACCOUNTS: Final = (HOME_ASSISTANT_ACCOUNT, WEB_ACCOUNT)
 """The optional ServiceAccounts that run actions. An admission policy of the same name limits each."""
 
-_MANAGE_VERBS: Final = ("create", "delete", "get", "patch")
-_CAPI_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, adopt from finos/5-spot, delete"
+_PART_VERBS: Final = ("create", "delete", "get")
+_CAPI_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, delete"
 CLUSTER_API_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines", ("list", "patch", "watch"), "informer; finalizer"
@@ -341,12 +341,16 @@ CLUSTER_API_PERMISSIONS: Final = (
     ),
     Permission(PermissionScope.CLUSTER, "controlplane.cluster.x-k8s.io", "*", ("get",), "the version of a new Machine"),
     Permission(
-        PermissionScope.CLUSTER, "cluster.x-k8s.io", "machines", _MANAGE_VERBS, "the Machine of a ScheduledMachine"
+        PermissionScope.CLUSTER,
+        "cluster.x-k8s.io",
+        "machines",
+        (*_PART_VERBS, "patch"),
+        "the Machine of a ScheduledMachine",
     ),
-    Permission(PermissionScope.CLUSTER, "bootstrap.cluster.x-k8s.io", "*", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
-    Permission(PermissionScope.CLUSTER, "infrastructure.cluster.x-k8s.io", "*", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
-    Permission(PermissionScope.CLUSTER, "k0smotron.io", "k0sworkerconfigs", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
-    Permission(PermissionScope.CLUSTER, "k0smotron.io", "remotemachines", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "bootstrap.cluster.x-k8s.io", "*", _PART_VERBS, _CAPI_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "infrastructure.cluster.x-k8s.io", "*", _PART_VERBS, _CAPI_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "k0smotron.io", "k0sworkerconfigs", _PART_VERBS, _CAPI_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "k0smotron.io", "remotemachines", _PART_VERBS, _CAPI_OBJECTS_REASON),
 )
 """Cluster-wide permissions for Cluster API machines. The Kustomize component `cluster-api` grants them.
 

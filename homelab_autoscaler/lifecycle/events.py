@@ -9,7 +9,6 @@ from typing import Final
 
 SCALE_UP_DEFERRED: Final = "ScaleUpDeferred"
 SCALE_DOWN_DEFERRED: Final = "ScaleDownDeferred"
-TAKEN_OVER: Final = "TakenOver"
 SHUTDOWN_ABORTED: Final = "ShutdownAborted"
 SHUTDOWN_STARTED: Final = "ShutdownStarted"
 SHUTDOWN_JOB_FAILED: Final = "ShutdownJobFailed"

@@ -25,7 +25,7 @@ _CACHE_TTL: Final = timedelta(seconds=5)
 
 @dataclass(frozen=True, slots=True)
 class OtherController:
-    """The controller of a project whose objects the operator can take over.
+    """The controller of a project that uses the same kinds as the operator.
 
     Attributes:
         project: The project's name, for messages.
@@ -93,6 +93,6 @@ class ControllerDetector:
             if now < expires_at:
                 return (
                     f'the {other.project} controller is still running ("{spec.holder_identity}" holds the Lease '
-                    f"{lease.namespace}/{other.lease}). Stop it, and the operator will take over its {other.objects}"
+                    f"{lease.namespace}/{other.lease}). The operator does not act on {other.objects} until you stop it"
                 )
         return None

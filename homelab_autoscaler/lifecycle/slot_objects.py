@@ -14,6 +14,7 @@ from homelab_autoscaler.lifecycle.node.patches import foreign_namespace
 from homelab_autoscaler.phase import find_owning_claim, observed_power, superseded_claims, unusable_reason
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.keep_off import KeepOff, find_keep_off
+from homelab_autoscaler.slot.leftovers import describe_leftover
 from homelab_autoscaler.slot.power_cut import PowerCut, find_power_cut, unclaimed_since_resume
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import (
@@ -23,7 +24,6 @@ from homelab_autoscaler.slot.reclaim_request import (
     pending_reclaim_request,
     return_grace_end,
 )
-from homelab_autoscaler.slot.takeover import is_inherited_claim, is_inherited_slot
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -86,9 +86,9 @@ class SlotObjects:
         return superseded_claims(self.claims)
 
     @property
-    def needs_takeover(self) -> bool:
-        """Whether the slot or one of its claims still has to be taken over from the previous controller."""
-        return is_inherited_slot(self.slot) or any(map(is_inherited_claim, self.claims))
+    def leftover_message(self) -> str:
+        """A message if the slot or one of its claims is left over from a migration, or ""."""
+        return describe_leftover(self.slot, self.claims)
 
     @property
     def unsupported_spec(self) -> str:

@@ -2,7 +2,7 @@
 
 The identity is read from the container's environment variables, which are immutable once the Job exists. Labels and
 owner references are not trusted, because a user who can edit Jobs could change them and hide a running Job from the
-operator. Both are only a fallback for the Jobs of homecluster-dev/homelab-autoscaler.
+operator.
 
 All code that looks for a slot's Jobs must use this module.
 """
@@ -38,29 +38,20 @@ class JobIdentity:
         job_type: `startup`, `shutdown` or `reclaim`.
         slot: The name of the slot, which is in the Job's namespace.
         requester_uid: The UID of the claim that requested the operation, or of the slot if there was no claim.
-        from_env: The requester was read from the immutable environment, not from an owner reference.
     """
 
     job_type: str
     slot: str
     requester_uid: str
-    from_env: bool
 
 
 def identify_job(job: Job) -> JobIdentity | None:
     """Return the Job's identity, or None if it is not a lifecycle Job."""
     env = _environment(job)
-    labels = job.metadata.labels
-    type_name = env.get(ENV_JOB_TYPE) or labels.get(names.LABEL_JOB_TYPE, "")
-    owning_slots = (owner.name for owner in job.metadata.owner_references if owner.kind == "Node")
-    slot = env.get(ENV_SLOT) or next(owning_slots, "") or labels.get(names.LABEL_NODE, "")
+    type_name, slot = env.get(ENV_JOB_TYPE, ""), env.get(ENV_SLOT)
     if type_name not in LIFECYCLE_JOB_TYPES or not slot:
         return None
-    requester_uid = env.get(ENV_CLAIM_UID) or env.get(ENV_SLOT_UID, "")
-    if requester_uid:
-        return JobIdentity(type_name, slot, requester_uid, from_env=True)
-    controller = job.metadata.controller_owner()
-    return JobIdentity(type_name, slot, controller.uid if controller else "", from_env=False)
+    return JobIdentity(type_name, slot, env.get(ENV_CLAIM_UID) or env.get(ENV_SLOT_UID, ""))
 
 
 def _environment(job: Job) -> Mapping[str, str]:

@@ -12,7 +12,6 @@ from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, GroupCondition, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 from homelab_autoscaler.slot.freeze import FreezeCause
-from homelab_autoscaler.slot.takeover import is_inherited_slot, takeover_wait
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Cache, Client, Clock
@@ -147,7 +146,5 @@ def is_pool_in_dry_run(group: Group | None) -> bool:
 
 def is_unreconciled(slot: Node) -> bool:
     """Return whether the operator has never written to the slot. This is briefly true for every new slot."""
-    if is_inherited_slot(slot):
-        return not takeover_wait(slot)
     is_observed = (slot.status.observed_generation or 0) > 0  # The CRD's default is -1.
     return not (slot.metadata.finalizers or is_observed or slot.status.conditions)

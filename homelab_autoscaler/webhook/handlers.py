@@ -27,7 +27,7 @@ from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, index_by_device
-from homelab_autoscaler.slot.takeover import MOVE_HINT
+from homelab_autoscaler.slot.leftovers import MIGRATE_HINT
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator, validate_time_based_schedule
@@ -214,7 +214,7 @@ class _ConfirmingHandler:
             )
             return allow(
                 f'the operator manages only namespace "{self._namespace}" and ignores objects in '
-                f'"{request.namespace}". {MOVE_HINT if request.namespace == names.DEFAULT_NAMESPACE else fix}'
+                f'"{request.namespace}". {MIGRATE_HINT if request.namespace == names.DEFAULT_NAMESPACE else fix}'
             )
         unsynced = self._cache.unsynced()
         if unsynced:

@@ -434,20 +434,20 @@ def test_token_writes_only_the_cluster_api_objects_of_schedules(cluster, thief, 
     cluster.apply_objects([crd, *cluster_api_roles(install), *cluster_api_policy(install).manifests()])
     configure(CLUSTER_API_POLICY, f'["{UNLABELLED}"]')
     path = f"/apis/{group}/v1/namespaces/{UNLABELLED}/boxes"
-    scheduled = {fivespot.LABEL_SCHEDULED_MACHINE: "night"}
+    scheduled = {"annotations": {fivespot.ANNOTATION_MACHINE_UID: "night"}}
 
-    def box(name, labels):
-        return {"apiVersion": f"{group}/v1", "kind": "Box", "metadata": {"name": name, "labels": labels}}
+    def box(name, metadata):
+        return {"apiVersion": f"{group}/v1", "kind": "Box", "metadata": {"name": name, **metadata}}
 
     try:
-        admin.create(path, box("foreign", {}))
+        admin.create(path, box("foreign", {"labels": {fivespot.LABEL_SCHEDULED_MACHINE: "night"}}))
         admin.create(path, box("own", scheduled))
         assert outcome(thief, "POST", path, box("new", scheduled)) == ACCEPTED
         assert outcome(thief, "DELETE", f"{path}/own") == ACCEPTED
         attacks = [
             ("POST", path.replace(UNLABELLED, "default"), box("new", scheduled)),
-            ("POST", path, box("new", {**scheduled, "cluster.x-k8s.io/control-plane": ""})),
-            ("PATCH", f"{path}/foreign", {"metadata": {"labels": scheduled}}),
+            ("POST", path, box("new", {**scheduled, "labels": {"cluster.x-k8s.io/control-plane": ""}})),
+            ("PATCH", f"{path}/foreign", {"metadata": scheduled}),
             ("DELETE", f"{path}/foreign"),
             ("PATCH", f"{path}/own/status", {"status": {"ready": True}}),
         ]

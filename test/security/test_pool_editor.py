@@ -9,7 +9,7 @@ from homelab_api.core import Job, Secret
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.power.request import COMMAND
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
-from homelab_autoscaler.slot.job_identity import ENV_JOB_TYPE, ENV_SLOT, identify_job
+from homelab_autoscaler.slot.job_identity import ENV_JOB_TYPE, ENV_SLOT
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
 
@@ -41,7 +41,6 @@ def editor(cluster):
 @pytest.mark.usefixtures("webhook_down")
 @pytest.mark.parametrize("kind", FORGED_JOBS)
 def test_editor_cannot_create_a_power_job(editor, kind):
-    assert identify_job(Job.from_json(FORGED_JOBS[kind])) is not None
     with pytest.raises(ForbiddenError, match="only the operator can create or change a power Job"):
         editor.client.create_json(Job, FORGED_JOBS[kind], POOLS_NAMESPACE)
 

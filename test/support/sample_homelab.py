@@ -11,6 +11,8 @@ from datetime import UTC, datetime, time, timedelta
 from pathlib import Path
 from zoneinfo import ZoneInfo
 
+from harness.builders import job_template
+
 from homelab_api import names
 from homelab_api.fivespot.v1beta1 import ScheduledMachine
 from homelab_api.meta import format_time
@@ -200,7 +202,8 @@ class SampleHomelab:
             "conditions": job_conditions,
         }
         for slot, status in (("rack-3", None), ("rack-1", done)):
-            labels, spec = {names.LABEL_NODE: slot, names.LABEL_JOB_TYPE: "startup"}, {"template": {"spec": pod}}
+            labels = {names.LABEL_NODE: slot, names.LABEL_JOB_TYPE: "startup"}
+            spec = {"template": job_template("startup", slot)}
             job = self.put("Job", f"{slot}-startup", status, version="batch/v1", labels=labels, spec=spec)
         container_status = {
             "name": "power",

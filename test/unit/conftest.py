@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from harness.builders import Builders
+from harness.builders import Builders, job_template
 from memory_store import MemoryStore
 
 from homelab_api import names
@@ -144,6 +144,7 @@ def _job(slot, kind, *, name="job", owner=None, done=None, created=NOON):
             owner_references=owners,
             creation_timestamp=created,
         ),
+        spec={"template": job_template(kind, slot.name, (owner or slot).uid)},
         status={"conditions": conditions},
     )
 

@@ -202,9 +202,6 @@ class Reason(StrEnum):
     SUPERSEDED = "Superseded"
     SLOT_DELETED = "SlotDeleted"
     EMERGENCY_RECLAIM = "EmergencyReclaim"
-    # Only homecluster-dev/homelab-autoscaler writes these two.
-    SHUTDOWN_JOB_FAILED = "ShutdownJobFailed"
-    SHUTDOWN_JOB_TIMEOUT = "ShutdownJobTimeout"
 
     # Reasons for the phase completed. The first two come from Cluster Autoscaler's scale-down calls.
     NODE_DELETED = "NodeDeleted"

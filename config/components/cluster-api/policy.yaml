@@ -74,10 +74,8 @@ spec:
       in variables.allowedNamespaces)
     message: the operator cannot write Cluster API objects here. Add the namespace to the Helm value clusterAPI.namespaces
     reason: Forbidden
-  - expression: '''5spot.finos.org/scheduled-machine'' in variables.labels || ''5spot.finos.org/scheduled-machine-uid''
-      in (variables.subject != null && has(variables.subject.metadata.annotations) ? variables.subject.metadata.annotations
-      : {}) || (has(variables.subject.metadata.ownerReferences) ? variables.subject.metadata.ownerReferences : []).exists(owner,
-      owner.kind == ''ScheduledMachine'' || owner.kind == ''Machine'' && !(''cluster.x-k8s.io/set-name'' in variables.labels))'
+  - expression: '''5spot.finos.org/scheduled-machine-uid'' in (variables.subject != null && has(variables.subject.metadata.annotations)
+      ? variables.subject.metadata.annotations : {})'
     message: the operator can write only the Cluster API objects of a ScheduledMachine
     reason: Forbidden
   - expression: '[variables.labels, (object != null && has(object.metadata.labels) ? object.metadata.labels : {})].all(labels,

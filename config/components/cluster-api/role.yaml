@@ -72,7 +72,6 @@ rules:
   - create
   - delete
   - get
-  - patch
 - apiGroups:
   - infrastructure.cluster.x-k8s.io
   resources:
@@ -81,7 +80,6 @@ rules:
   - create
   - delete
   - get
-  - patch
 - apiGroups:
   - k0smotron.io
   resources:
@@ -91,7 +89,6 @@ rules:
   - create
   - delete
   - get
-  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -38,7 +38,6 @@ from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 from homelab_autoscaler.runtime import ApiError
-from homelab_autoscaler.slot.takeover import is_inherited_slot
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -141,12 +140,10 @@ def doctor(
             client, clock = cluster.client, cluster.clock
             target = DoctorTarget(tuple(cluster.namespaces()), operator_namespace, autoscaler_deployment)
             state = read_doctor_state(client, clock, target)
-            # The operator runs no probe for a slot before its takeover.
-            probed = [slot for slot in state.slots if not is_inherited_slot(slot)]
-            if probe and probed and not installation.is_operator_down(state):
+            if probe and state.slots and not installation.is_operator_down(state):
                 if sys.stderr.isatty():
                     typer.echo(f"Probing machines (up to {PROBE_TIMEOUT:.0f}s)...", err=True)
-                state = replace(state, probes=probe_in_all_namespaces(client, clock, probed))
+                state = replace(state, probes=probe_in_all_namespaces(client, clock, state.slots))
                 state = replace(state, slots=list_in_pools(client, Node, target))  # A probe can verify a meter.
             if check_mac:
                 slots = [slot for slot in state.slots if uses_wake_on_lan(slot)]

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Group
 from homelab_api.v2alpha1.demand import MAX_WAKE_NAMESPACES
 from homelab_autoscaler import package_version
@@ -201,7 +200,6 @@ def _build_manager(
         namespace=pools_namespace,
         jobs=job_options,
         pod_policy=pod_policy,
-        operator_namespace=flags.own_namespace or names.DEFAULT_NAMESPACE,
         own_node=flags.own_node,
         own_pod=leader_label.pod,
         allowed_nodes=flags.webhook.nodes,

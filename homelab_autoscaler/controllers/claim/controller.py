@@ -14,10 +14,8 @@ from homelab_autoscaler.controllers.claim.active import ending_intent, pause_in_
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
 from homelab_autoscaler.controllers.dependencies import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.controllers.mappers import EventMappers, freeze_or_power_cut_changed
-from homelab_autoscaler.controllers.slot.takeover import replace_finalizer
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result, get_or_none, patch_metadata
-from homelab_autoscaler.slot.takeover import is_inherited_claim
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -39,17 +37,14 @@ class ClaimReconciler:
             return Result()
         snapshot = deps.snapshots.read(claim.namespace, claim.slot_name)
         now = deps.clock.now()
-        if snapshot is not None and snapshot.needs_takeover:
-            return Result(requeue_after=deps.settings.idle_resync)  # The slot controller updates the claim first.
+        if snapshot is not None and snapshot.leftover_message:
+            return Result(requeue_after=deps.settings.idle_resync)  # A condition of the slot reports the problem.
         if deps.options.dry_run:
             if snapshot is not None:
                 pause_in_dry_run(deps, snapshot, claim)
             return Result(requeue_after=deps.settings.idle_resync)
         if _must_be_left_alone(snapshot, claim):
             requeue_at = None  # An event on the object and a condition of the slot report the problem.
-        elif snapshot is None and not claim.active and is_inherited_claim(claim):
-            replace_finalizer(deps, claim)  # The previous controller does not wait for a deleted slot's machine either.
-            requeue_at = None
         elif snapshot is None:
             requeue_at = _reconcile_without_slot(deps, claim, now)
         elif claim.active:

@@ -36,11 +36,11 @@ if TYPE_CHECKING:
 S = TypeVar("S", TimeBasedSpotSchedule, PrometheusSpotSchedule)
 
 _WARNING_DEDUPE_SECONDS: Final = 86400.0
-_TAKEOVER_RETRY: Final = timedelta(minutes=1)
+_CONFLICT_RETRY: Final = timedelta(minutes=1)
 """A status that another controller keeps overwriting is written at most this often."""
-_TAKEOVER_WAIT: Final = timedelta(seconds=10)
+_CONFLICT_WAIT: Final = timedelta(seconds=10)
 """If 5-Spot's provider is still running, it overwrites the operator's status within this time."""
-_TAKEOVER_ANSWER: Final = Answer(
+_CONFLICT_ANSWER: Final = Answer(
     None, ScheduleProviderReason.ANOTHER_CONTROLLER, "checking that the controller that wrote this status has stopped"
 )
 _MIN_INTERVAL: Final = timedelta(seconds=1)
@@ -113,20 +113,20 @@ class TimeBasedReconciler(_ShippedReconciler[TimeBasedSpotSchedule]):
 
     def __init__(self, deps: ControllerDependencies, five_spot: ControllerDetector) -> None:
         super().__init__(deps, five_spot)
-        self._takeovers: dict[str, datetime] = {}
+        self._replaced_at: dict[str, datetime] = {}
         """When the operator last replaced 5-Spot's status, by UID. It needs no lock, because there is one worker."""
 
     def _update(self, schedule: TimeBasedSpotSchedule, now: datetime) -> datetime | None:
-        self._takeovers = {uid: at for uid, at in self._takeovers.items() if at <= now < at + _TAKEOVER_RETRY}
+        self._replaced_at = {uid: at for uid, at in self._replaced_at.items() if at <= now < at + _CONFLICT_RETRY}
         ready = ready_condition(schedule)
         is_from_five_spot = ready is not None and ready.observed_generation is None
-        if is_from_five_spot and schedule.uid in self._takeovers:
+        if is_from_five_spot and schedule.uid in self._replaced_at:
             message = "another controller overwrites the status. Stop 5-Spot's Deployment spot-schedule-time-based"
             self._warn(schedule, ScheduleProviderReason.ANOTHER_CONTROLLER, message)
-            return self._takeovers[schedule.uid] + _TAKEOVER_RETRY
-        takeover_at = ready.last_transition_time if ready and ready.reason == _TAKEOVER_ANSWER.reason else None
-        if takeover_at is not None and takeover_at <= now < takeover_at + _TAKEOVER_WAIT:
-            return takeover_at + _TAKEOVER_WAIT
+            return self._replaced_at[schedule.uid] + _CONFLICT_RETRY
+        check_started_at = ready.last_transition_time if ready and ready.reason == _CONFLICT_ANSWER.reason else None
+        if check_started_at is not None and check_started_at <= now < check_started_at + _CONFLICT_WAIT:
+            return check_started_at + _CONFLICT_WAIT
         answer, change_at = evaluate_windows(schedule.spec, now)
         if (
             is_from_five_spot
@@ -134,11 +134,11 @@ class TimeBasedReconciler(_ShippedReconciler[TimeBasedSpotSchedule]):
             and (schedule.spec.windows or schedule.spec.exceptions)
         ):
             # 5-Spot ignores these fields. If it still runs, each write of `active` would power machines on and off.
-            answer, change_at = _TAKEOVER_ANSWER, None
+            answer, change_at = _CONFLICT_ANSWER, None
         patch = status_patch(schedule, answer, now) | {"nextTransitionTime": change_at and format_time(change_at)}
         self._write(schedule, answer, patch)
         if is_from_five_spot:
-            self._takeovers[schedule.uid] = now
+            self._replaced_at[schedule.uid] = now
         return change_at or now + SEARCH_HORIZON
 
 

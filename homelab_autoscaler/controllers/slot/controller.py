@@ -29,7 +29,6 @@ from homelab_autoscaler.controllers.slot import (
     pending_shutdown,
     power_on,
     status,
-    takeover,
 )
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
@@ -98,8 +97,8 @@ def instead_of_shutdown(alternative: Alternative, step: Step) -> Stage:
 
 
 STAGES: Final = (
-    # Until the takeover is done, a running machine may have no claim yet, so the steps below would power it off.
-    Stage(when=lambda snapshot, _: snapshot.needs_takeover, steps=(takeover.take_over,), then=END),
+    # The steps below would add a finalizer, and deleting the slot would then power its machine off.
+    Stage(when=lambda snapshot, _: bool(snapshot.leftover_message), steps=(status.report_leftover,), then=END),
     Stage(steps=(pause_drain,), on_stop=END),  # Before the dry run, which pauses a drain as a freeze does.
     Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(report_dry_run,)),
     Stage(when=lambda snapshot, _: snapshot.dry_run, steps=(WithResult(status.write),), then=END),

@@ -58,17 +58,18 @@ _MANAGED_CONDITIONS: Final = (
 """The conditions that this controller sets while they apply and removes afterwards."""
 
 
-def find_error(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Condition | None:
-    """Return the condition of a slot that is misconfigured or in a namespace where no Job can run, or None."""
-    error = conditions.find_config_error(deps.cached, deps.protection, deps.options.pod_policy, snapshot)
-    if error is None and deps.options.namespace is None and not deps.jobs.is_permitted_in(snapshot.slot.namespace):
-        return conditions.namespace_not_prepared_condition(snapshot.slot)  # The denied request causes the retries.
-    return error
+def report_leftover(deps: ControllerDependencies, snapshot: SlotSnapshot) -> None:
+    """Report an unfinished migration."""
+    error = new_condition(SlotCondition.INVALID_SLOT, True, "NotMigrated", snapshot.leftover_message)
+    publish_if_changed(deps, snapshot, error, reason=error.type)
+    deps.slot_status.write_reconciled(snapshot, [error], ())
 
 
 def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report a misconfigured slot and skip the remaining steps, so that no operation runs for it."""
-    error = find_error(deps, snapshot)
+    error = conditions.find_config_error(deps.cached, deps.protection, deps.options.pod_policy, snapshot)
+    if error is None and deps.options.namespace is None and not deps.jobs.is_permitted_in(snapshot.slot.namespace):
+        error = conditions.namespace_not_prepared_condition(snapshot.slot)  # The denied request causes the retries.
     if error is None:
         return CONTINUE
     publish_if_changed(deps, snapshot, error, reason=error.type)

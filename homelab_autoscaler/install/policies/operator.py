@@ -43,7 +43,6 @@ _CAPI_GROUPS: Final = sorted(
     {entry.group for entry in CLUSTER_API_PERMISSIONS if "create" in entry.verbs} - {"", fivespot.GROUP}
 )
 _CAPI_CONTROL_PLANE_LABEL: Final = "cluster.x-k8s.io/control-plane"
-_CAPI_MACHINE_SET_LABEL: Final = "cluster.x-k8s.io/set-name"
 
 
 def fields_policy(install: InstallNamespaces) -> Policy:
@@ -178,11 +177,7 @@ def cluster_api_policy(install: InstallNamespaces) -> Policy:
                 "clusterAPI.namespaces",
             ),
             require(
-                f"'{fivespot.LABEL_SCHEDULED_MACHINE}' in variables.labels"
-                f" || '{fivespot.ANNOTATION_MACHINE_UID}' in {metadata_map('variables.subject', 'annotations')}"
-                f" || {or_default('variables.subject.metadata.ownerReferences', '[]')}"
-                ".exists(owner, owner.kind == 'ScheduledMachine'"
-                f" || owner.kind == 'Machine' && !('{_CAPI_MACHINE_SET_LABEL}' in variables.labels))",
+                f"'{fivespot.ANNOTATION_MACHINE_UID}' in {metadata_map('variables.subject', 'annotations')}",
                 "the operator can write only the Cluster API objects of a ScheduledMachine",
             ),
             require(

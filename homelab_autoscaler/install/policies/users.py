@@ -200,7 +200,7 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
 
 
 def _jobs_policy(conditions: dict[str, str]) -> Policy:
-    """Return the policy for Jobs that `slot.job_identity` would take for the operator's.
+    """Return the policy for Jobs that have the variables, labels or owners of the operator's Jobs.
 
     It also covers Jobs that imitate a Wake-on-LAN Job. Their pods could start while Wake-on-LAN is being enabled.
     """

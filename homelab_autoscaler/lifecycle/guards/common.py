@@ -11,7 +11,6 @@ from homelab_autoscaler.lifecycle.guards.base import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.power.request import POWER_CYCLE_PAUSE
-from homelab_autoscaler.slot.takeover import TAKEOVER
 
 
 def reclaimed(inputs: GuardInput) -> Blocked | None:
@@ -32,7 +31,8 @@ def invalid_slot(inputs: GuardInput) -> Blocked | None:
 def previous_controller(inputs: GuardInput) -> Blocked | None:
     """Do nothing while the controller of homecluster-dev/homelab-autoscaler is running."""
     message = inputs.operator.other_controller(inputs.snapshot.now)
-    return Blocked(TAKEOVER, message, inputs.after(inputs.settings.retry_interval), Effect.PAUSE) if message else None
+    until = inputs.after(inputs.settings.retry_interval)
+    return Blocked("AnotherController", message, until, Effect.PAUSE) if message else None
 
 
 def no_longer_requested(inputs: GuardInput) -> Blocked | None:

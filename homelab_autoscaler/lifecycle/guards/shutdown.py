@@ -21,7 +21,6 @@ from homelab_autoscaler.lifecycle.status import conditions
 from homelab_autoscaler.slot.future_times import is_far_ahead
 from homelab_autoscaler.slot.power_cut import CLAIM_WAIT
 from homelab_autoscaler.slot.power_on_record import PowerOnState
-from homelab_autoscaler.slot.takeover import is_inherited_node
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -49,7 +48,7 @@ def kept_on(inputs: GuardInput) -> Blocked | None:
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:
-    """A running machine whose slot was never used is claimed if its pool adopts machines or it is taken over."""
+    """A running machine whose slot was never used is claimed if its pool adopts machines."""
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
     if (
         not _is_new_slot(snapshot)
@@ -57,13 +56,10 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
         or protected_node(inputs)
         or inputs.operator.schedule_objection(snapshot, None)  # The schedule would release the claim at once.
         or snapshot.group is None
+        or not snapshot.group.spec.adopt_running_machines
     ):
         return None
-    if snapshot.group.spec.adopt_running_machines:
-        return Blocked.without_condition("Adopting", f"pool {slot.group} adopts running machines", Effect.DELAY)
-    if is_inherited_node(snapshot.node, slot):
-        return Blocked.without_condition("Adopting", "the previous operator has powered the machine on", Effect.DELAY)
-    return None
+    return Blocked.without_condition("Adopting", f"pool {slot.group} adopts running machines", Effect.DELAY)
 
 
 def never_used(inputs: GuardInput) -> Blocked | None:

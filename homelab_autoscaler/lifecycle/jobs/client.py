@@ -27,7 +27,7 @@ from homelab_autoscaler.runtime import (
     get_or_none,
 )
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, identify_job, is_requested_by, job_slot_name
+from homelab_autoscaler.slot.job_identity import LIFECYCLE_JOB_TYPES, is_requested_by, job_slot_name
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
 if TYPE_CHECKING:
@@ -260,15 +260,9 @@ def runs_power_driver(job: Job) -> bool:
 
 
 def was_unsuspended_by_operator(job: Job) -> bool:
-    """Return whether the Job has the token that `JobClient.unsuspend` writes for the Job's claim or slot.
-
-    The result is also True for a Job of homecluster-dev/homelab-autoscaler, so that it is left to finish.
-    """
-    job_id = identify_job(job)
-    if job_id is None or not job_id.from_env:
-        return True
+    """Return whether the Job has the token that `JobClient.unsuspend` writes for the Job's claim or slot."""
     token_parts = template_annotations(job).get(names.ANNOTATION_UNSUSPEND_TOKEN, "").split("/")
-    return len(token_parts) == _TOKEN_PARTS and token_parts[-1] == job_id.requester_uid
+    return len(token_parts) == _TOKEN_PARTS and is_requested_by(job, token_parts[-1])
 
 
 def job_timeout_start(job: Job, now: datetime) -> datetime:

@@ -16,7 +16,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.fsm import end_operation
-from homelab_autoscaler.lifecycle.jobs.client import template_annotations, was_unsuspended_by_operator
+from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.startup.monitor import job_lost_condition
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd
 from homelab_autoscaler.phase import Operation
@@ -71,9 +71,7 @@ def _report_non_shutdown_job(deps: Dependencies, snapshot: SlotSnapshot, job: Jo
 
 def _detect_tampering(job: Job) -> _Tampering | None:
     if job.suspended:
-        # `has_token` excludes a Job of homecluster-dev/homelab-autoscaler.
-        has_token = names.ANNOTATION_UNSUSPEND_TOKEN in template_annotations(job)
-        if has_token and was_unsuspended_by_operator(job) and not job.finished:
+        if was_unsuspended_by_operator(job) and not job.finished:
             message = (
                 f"Job {job.name} was suspended by another controller or a user after the operator started it. {_ADVICE}"
             )

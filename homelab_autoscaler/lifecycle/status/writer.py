@@ -110,8 +110,6 @@ class SlotStatusWriter:
 
     def _write(self, snapshot: SlotSnapshot, fields: JsonObject, conditions: list[Condition]) -> bool:
         """Patch the status with `fields` and the changed conditions, if there is anything. False on a conflict."""
-        if snapshot.needs_takeover:
-            return True  # A status from this operator would mark the slot as taken over.
         slot = snapshot.slot
         status = dict(fields)
         if "phase" in fields or "powerState" in fields:

@@ -53,7 +53,6 @@ from homelab_autoscaler.schedule.slot_schedule import has_grace_period
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.power_cut import find_power_cut
 from homelab_autoscaler.slot.shed_claim import ShedClaim
-from homelab_autoscaler.slot.takeover import takeover_wait
 from homelab_autoscaler.ups.state import resume_annotation
 from homelab_autoscaler.views.explain.details import blocking_message, detail_lines
 from homelab_autoscaler.views.explain.expiry import describe_expiry
@@ -98,8 +97,6 @@ def explain_slot(
         others: The other slots of the pool. They are read only if a maintenance wake is due.
     """
     snapshot = replace(snapshot, dry_run=is_pool_in_dry_run(snapshot.group))
-    if snapshot.needs_takeover:
-        return _explain_takeover(snapshot, settings, commands, schedule_text)
     status = _current_status(snapshot, settings)
     summary = _summary(snapshot, status, settings)
     maintenance = maintenance_report(snapshot, settings, others)
@@ -120,23 +117,6 @@ def explain_slot(
         next=" ".join([next_step, *pool_outlook(snapshot, maintenance)]),
         deadlines=tuple(sorted(deadlines, key=lambda deadline: deadline.at)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
-        details=detail_lines(snapshot, settings, schedule_text),
-    )
-
-
-def _explain_takeover(
-    snapshot: SlotSnapshot, settings: Settings, commands: CommandBuilder, schedule_text: str
-) -> Explanation:
-    slot = snapshot.slot
-    return Explanation(
-        namespace=slot.namespace,
-        name=slot.name,
-        status=DisplayStatus.UNMANAGED,
-        summary=sentence(takeover_wait(slot) or "the slot is not taken over from the previous operator yet"),
-        conditions=(),
-        next="The machine is not powered on or off until its slot is taken over.",
-        deadlines=(),
-        actions=(commands.suggest("Find the next step of the migration", "doctor"),),
         details=detail_lines(snapshot, settings, schedule_text),
     )
 

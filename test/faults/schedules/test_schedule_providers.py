@@ -287,7 +287,7 @@ def test_watch_stops_when_no_schedule_refers_to_its_kind(cluster, provider):
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-103")
 @pytest.mark.parametrize("stored", [{"resolved": True, "active": True}, None])
-def test_cluster_api_machine_stays_when_the_provider_is_missing_at_a_takeover(stored):
+def test_cluster_api_machine_stays_when_the_provider_is_missing_after_a_restart(stored):
     with CapiCluster() as cluster:
         cluster.start()
         cluster.start_machine()

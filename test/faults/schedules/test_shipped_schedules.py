@@ -190,7 +190,7 @@ def test_status_of_a_running_five_spot_provider_is_not_flipped(cluster):
     assert provider.answer == (True, "True", "WindowOpen")
 
 
-def test_status_of_a_stopped_five_spot_provider_is_taken_over_at_once(cluster):
+def test_status_of_a_stopped_five_spot_provider_is_replaced_at_once(cluster):
     cluster.kill_operator()
     provider = Provider(cluster, daysOfWeek=["wed"], hoursOfDay=["9"])
     provider.write_as_five_spot(active=False)

@@ -85,9 +85,7 @@ def uncordon_and_expect_ready(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    "call", [Call.INCREASE_SIZE, Call.SCHEDULE, Call.MANUAL_POWER_ON, Call.MAINTENANCE, Call.DELETE_NODES]
-)
+@pytest.mark.parametrize("call", [Call.INCREASE_SIZE, Call.SCHEDULE, Call.MANUAL_POWER_ON, Call.MAINTENANCE])
 def test_claim_waits_without_writes_until_node_is_uncordoned(cluster, call):
     claim = waiting_claim(cluster, call)
     writes = cluster.operator.client.transport.writes

@@ -3,7 +3,7 @@
 import pytest
 from capi.backend_harness import MANAGER, CapiBackendHarness
 
-from homelab_api.fivespot.v1beta1 import GROUP, LABEL_SCHEDULED_MACHINE
+from homelab_api.fivespot.v1beta1 import GROUP
 from homelab_autoscaler.install.permissions import CLUSTER_API_PERMISSIONS
 from homelab_autoscaler.install.roles import InstallNamespaces, cluster_api_roles, manager_roles
 from kube_sandbox.apimachinery.types import ResourceInfo
@@ -39,9 +39,6 @@ def test_lifecycle_needs_exactly_the_cluster_api_permissions():
         world.delete_object(kinds.machine)
         world.set_window(is_open=False)
         world.until("gone", lambda: not world.capi_objects)
-        # Create objects as finos/5-spot leaves them, so that the operator must annotate them.
-        for kind in (kinds.bootstrap, kinds.chassis):
-            world.create(kind, {"metadata": {"name": "web", "labels": {LABEL_SCHEDULED_MACHINE: "web"}}})
         world.set_window(is_open=True)
         world.wait_until_ready()
         world.create_pod("work")

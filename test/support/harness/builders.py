@@ -7,6 +7,7 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_JOB_TYPE, ENV_SLOT
 
 NOW = datetime(2026, 3, 4, 9, 38, 15, tzinfo=UTC)
 
@@ -14,6 +15,15 @@ NOW = datetime(2026, 3, 4, 9, 38, 15, tzinfo=UTC)
 def timestamp_at(seconds):
     """Return the RFC 3339 timestamp `seconds` after `NOW`."""
     return (NOW + timedelta(seconds=seconds)).isoformat().replace("+00:00", "Z")
+
+
+def job_template(kind, slot, requester_uid="", *, suspended=False):
+    """Return a pod template that identifies a lifecycle Job."""
+    variables = {ENV_JOB_TYPE: kind, ENV_SLOT: slot, ENV_CLAIM_UID: requester_uid}
+    env = [{"name": name, "value": value} for name, value in variables.items()]
+    annotations = {} if suspended else {names.ANNOTATION_UNSUSPEND_TOKEN: f"operator/1/{requester_uid}"}
+    pod = {"containers": [{"name": "power", "image": "power", "env": env}], "restartPolicy": "Never"}
+    return {"metadata": {"annotations": annotations}, "spec": pod}
 
 
 class Builders:
@@ -128,7 +138,7 @@ class Builders:
                         {"apiVersion": "v1", "kind": "NodeClaim", "name": "x", "uid": owner, "controller": True}
                     ],
                 },
-                "spec": {"suspend": suspended},
+                "spec": {"suspend": suspended, "template": job_template(kind, "worker-01", owner, suspended=suspended)},
                 "status": {"conditions": conditions},
             }
         )

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from homelab_api.core import CoreNode, Job, Lease
+from homelab_api.core import CoreNode, Lease
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.runtime import MergePatch
@@ -36,6 +36,12 @@ def hold_lease(client: Client, now: datetime, seconds: int) -> None:
     client.create_json(Lease, {"metadata": {"name": LEASE}, "spec": spec}, "default")
 
 
+def create_node_of_sleeping_machine(client: Client, name: str) -> None:
+    """Create the Kubernetes Node that remains after a shutdown."""
+    ready = _condition("Ready", "NodeStatusUnknown") | {"status": "Unknown"}
+    client.create_json(CoreNode, {"metadata": {"name": name}, "status": {"conditions": [ready]}}, None)
+
+
 class PreviousController:
     """Changes one slot and its related objects as that controller does. It sends no power command itself."""
 
@@ -56,19 +62,15 @@ class PreviousController:
         client.patch_status(slot, cleared | status)
         self._patch_slot({"ownerReferences": _owner(group)})
 
-    def claim(self, phase: str, *, deleting: bool = False, reason: str = "") -> NodeClaim:
+    def claim(self, phase: str, *, deleting: bool = False) -> NodeClaim:
         """Create a claim in this phase. Its deadline has passed."""
         slot, client = self._slot, self._client
         reference = {"apiVersion": homelab.API_VERSION, "kind": "Node", "namespace": slot.namespace, "uid": slot.uid}
         body = homelab.claim(slot.name, slot.group, slotRef={"name": slot.name, **reference}, deadlineAt=_LONG_AGO)
         body["metadata"] |= {"name": f"{slot.name}-x7k2p", "ownerReferences": _owner(slot)}
-        body["metadata"]["finalizers"] = [] if phase == "pending" else [CLAIM_FINALIZER]
+        body["metadata"]["finalizers"] = [CLAIM_FINALIZER]
         claim = client.create_json(NodeClaim, body, slot.namespace)
-        status: dict[str, Any] = {"phase": phase, "attempt": 1}
-        if phase != "pending":
-            status["conditions"] = [_condition("MachineCommitted", phase)]
-        if reason:
-            status |= {"reason": reason, "finishedAt": _LONG_AGO}
+        status = {"phase": phase, "attempt": 1, "conditions": [_condition("MachineCommitted", phase)]}
         client.patch_status(claim, status)
         if deleting:
             client.delete(NodeClaim, claim.name, slot.namespace)
@@ -87,17 +89,6 @@ class PreviousController:
         spec = {"providerID": f"homelab://{self._slot.name}", "unschedulable": cordon or None}
         patch = MergePatch({"metadata": {"labels": labels}, "spec": spec})
         self._client.patch(CoreNode, self._slot.spec.kubernetes_node_name, None, patch)
-
-    def run_job(self, job_type: str) -> Job:
-        """Create a `startup` or `shutdown` Job that runs the slot's command on the simulated node `host`."""
-        slot = self._slot
-        pod = slot.spec.startup_pod_spec if job_type == "startup" else slot.spec.shutdown_pod_spec
-        labels = {"type": job_type, "infra.homecluster.dev/node": slot.name, "infra.homecluster.dev/phase": job_type}
-        container = {"name": job_type, "image": pod.image, "command": pod.command}
-        template = {"spec": {"restartPolicy": "OnFailure", "nodeName": "host", "containers": [container]}}
-        metadata = {"name": f"{slot.name}-{job_type}-1762154100", "labels": labels, "ownerReferences": _owner(slot)}
-        body = {"metadata": metadata, "spec": {"template": template, "ttlSecondsAfterFinished": 600}}
-        return self._client.create_json(Job, body, slot.namespace)
 
     def _patch_slot(self, metadata: dict) -> None:
         self._client.patch(Node, self._slot.name, self._slot.namespace, MergePatch({"metadata": metadata}))

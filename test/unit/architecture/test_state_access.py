@@ -118,9 +118,6 @@ READABLE_CONDITIONS = {
     "SCHEDULED": "an open window stays open until a newly referenced schedule provider answers",
 }
 
-TAKEOVER_MODULES = "slot/takeover.py"
-"""These recognize another controller's status and restore its claims' phases. They start no power operation."""
-
 SINGLE_WRITER_FIELDS = (
     "activationsTotal",
     "attempt",
@@ -173,8 +170,6 @@ def find():
     def run(scan):
         found = defaultdict(set)
         for path, tree in trees.items():
-            if scan in {status_accesses, claim_transitions} and path.endswith(TAKEOVER_MODULES):
-                continue
             for result in scan(tree):
                 found[result].add(path)
         return found

@@ -7,28 +7,27 @@ from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.doctor.migration import check_migration
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 
-WAITING = {"type": "Waiting", "status": "True", "reason": "Takeover", "message": "its Job is still running"}
+GROUP = {"apiVersion": homelab.API_VERSION, "kind": "Group", "name": "pool", "uid": "u"}
 
 
-def slots(namespace, **status):
+def slots(namespace, owners=(), **status):
     body = homelab.slot() | {"status": {"phase": "ready", **status}}
-    body["metadata"]["namespace"] = namespace
+    body["metadata"] |= {"namespace": namespace, "ownerReferences": list(owners)}
     return {"slots": (Node.from_json(body),)}
 
 
 @pytest.mark.parametrize(
-    ("state", "outcome", "text"),
+    ("state", "text"),
     [
-        ({"previous_controller": "it is still running"}, "FAIL", "homelab-autoscaler-controller-manager to 0"),
-        ({"has_previous_webhook": True}, "FAIL", "kubectl delete validatingwebhookconfiguration"),
-        (slots("operator"), "FAIL", "manifests migrate"),
-        (slots("operator", conditions=[WAITING]), "FAIL", "manifests migrate"),
-        (slots("pools", conditions=[WAITING]), "WARN", "Its Job is still running"),
+        ({"previous_controller": "it is still running"}, "homelab-autoscaler-controller-manager to 0"),
+        ({"has_previous_webhook": True}, "kubectl delete validatingwebhookconfiguration"),
+        (slots("operator"), "manifests migrate"),
+        (slots("operator", [GROUP], observedGeneration=1), "manifests migrate"),
     ],
 )
-def test_unfinished_step_is_reported(state, outcome, text):
+def test_unfinished_step_is_reported(state, text):
     (finding,) = check_migration(DoctorState(DoctorTarget(("pools",), "operator"), **state))
-    assert finding.status == outcome
+    assert finding.status == "FAIL"
     assert text in finding.message + finding.fix
 
 

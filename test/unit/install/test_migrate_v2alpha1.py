@@ -5,7 +5,6 @@ import yaml
 from typer.testing import CliRunner
 from upstream import homelab
 
-from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.commands.manifests import app
 from homelab_autoscaler.slot.pod_policy import PodPolicy
@@ -38,7 +37,8 @@ def test_file_moves_to_the_pool_namespace_with_claims_last_and_no_secret_in_the_
     assert names_of(bodies) == ["spare", "pool", "m", "m-manual"]
     assert {body["metadata"]["namespace"] for body in bodies} == {namespace}
     assert bodies[0]["stringData"] == secret["stringData"]
-    assert [body["spec"] for body in bodies[1:3]] == [homelab.group()["spec"], homelab.slot()["spec"]]
+    assert bodies[1]["spec"] == homelab.group(adoptRunningMachines=True)["spec"]
+    assert bodies[2]["spec"] == homelab.slot()["spec"]
     assert "hunter2" not in notes
     assert migrate(*bodies)[0] == bodies
 
@@ -63,20 +63,17 @@ def test_export_keeps_only_the_objects_that_jobs_use():
     assert "Secret webhook-key: skipped, because no slot in the input uses it" in notes
 
 
-@pytest.mark.parametrize(
-    ("phase", "metadata"), [("failed", {}), ("completed", {}), ("ready", {"deletionTimestamp": "2026-01-01T00:00:00Z"})]
-)
-def test_claim_that_no_longer_requests_its_machine_is_skipped(phase, metadata):
-    bodies, notes = migrate(homelab.slot(), placed(homelab.claim(), **metadata) | {"status": {"phase": phase}})
+@pytest.mark.parametrize("claim", [placed(homelab.claim(), uid="u"), homelab.claim() | {"status": {"phase": "ready"}}])
+def test_exported_claim_is_skipped(claim):
+    bodies, notes = migrate(homelab.slot(), claim)
     assert names_of(bodies) == ["m"]
     assert "NodeClaim m-manual: skipped" in notes
 
 
-def test_exported_claim_keeps_its_phase_but_no_reference_to_the_old_slot():
+def test_claim_from_a_file_keeps_no_reference_to_the_old_slot():
     old = homelab.claim(slotRef={"name": "m", "namespace": OLD_NAMESPACE, "uid": "old"})
-    old = placed(old, finalizers=["a/b"], ownerReferences=[{"uid": "old"}]) | {"status": {"phase": "booting"}}
+    old = placed(old, finalizers=["a/b"], ownerReferences=[{"uid": "old"}])
     (new,), _ = migrate(old)
     assert new["spec"]["slotRef"] == {"name": "m"}
     assert "deadlineAt" not in new["spec"]
-    assert new["metadata"].keys() == {"name", "namespace", "labels", "annotations"}
-    assert new["metadata"]["annotations"] == {names.ANNOTATION_MIGRATED: "booting"}
+    assert new["metadata"].keys() == {"name", "namespace", "labels"}

@@ -59,8 +59,8 @@ def test_five_spot_is_active_while_its_lease_is_held(held, leads):
 
 def test_message_names_lease_holder_and_fix():
     assert detector(FakeLeaseClient(lease())).describe_active_controller(NOW) == (
-        'the 5-Spot controller is still running ("5spot-0" holds the Lease 5spot-system/5spot-leader). Stop it, and '
-        "the operator will take over its ScheduledMachines"
+        'the 5-Spot controller is still running ("5spot-0" holds the Lease 5spot-system/5spot-leader). '
+        "The operator does not act on ScheduledMachines until you stop it"
     )
 
 

@@ -34,15 +34,11 @@ def test_identity_ignores_changed_labels_and_owners(make, rewritten, with_claim)
     body = job_body(make, claim=claim)
     body["metadata"] |= rewritten
     requester_uid = claim.uid if claim else "uid-worker-01"
-    assert identify_job(Job.from_json(body)) == JobIdentity("shutdown", "worker-01", requester_uid, from_env=True)
+    assert identify_job(Job.from_json(body)) == JobIdentity("shutdown", "worker-01", requester_uid)
 
 
-def test_job_of_previous_controller_is_identified_by_labels_and_owners(make):
-    job = make.job("startup", owner="uid-c")
-    assert job_type(job) == "startup"
-    assert job_slot_name(job) == "worker-01"
-    assert is_requested_by(job, "uid-c") is True
-    assert not identify_job(job).from_env
+def test_labels_and_owners_do_not_identify_a_job(make):
+    assert identify_job(Job.from_json(make.job("startup").to_json() | {"spec": {"template": {}}})) is None
 
 
 @pytest.mark.parametrize(

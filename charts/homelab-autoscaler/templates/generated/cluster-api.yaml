@@ -76,7 +76,6 @@ rules:
       - create
       - delete
       - get
-      - patch
   - apiGroups:
       - infrastructure.cluster.x-k8s.io
     resources:
@@ -85,7 +84,6 @@ rules:
       - create
       - delete
       - get
-      - patch
   - apiGroups:
       - k0smotron.io
     resources:
@@ -95,7 +93,6 @@ rules:
       - create
       - delete
       - get
-      - patch
 {{- end }}
 {{- end }}
 {{- if .Values.clusterAPI.enabled }}
@@ -189,7 +186,7 @@ spec:
     - expression: 'has(variables.subject.metadata.namespace) && (variables.allowedNamespaces.size() == 0 || request.namespace in variables.allowedNamespaces)'
       message: 'the operator cannot write Cluster API objects here. Add the namespace to the Helm value clusterAPI.namespaces'
       reason: Forbidden
-    - expression: '''5spot.finos.org/scheduled-machine'' in variables.labels || ''5spot.finos.org/scheduled-machine-uid'' in (variables.subject != null && has(variables.subject.metadata.annotations) ? variables.subject.metadata.annotations : {}) || (has(variables.subject.metadata.ownerReferences) ? variables.subject.metadata.ownerReferences : []).exists(owner, owner.kind == ''ScheduledMachine'' || owner.kind == ''Machine'' && !(''cluster.x-k8s.io/set-name'' in variables.labels))'
+    - expression: '''5spot.finos.org/scheduled-machine-uid'' in (variables.subject != null && has(variables.subject.metadata.annotations) ? variables.subject.metadata.annotations : {})'
       message: 'the operator can write only the Cluster API objects of a ScheduledMachine'
       reason: Forbidden
     - expression: '[variables.labels, (object != null && has(object.metadata.labels) ? object.metadata.labels : {})].all(labels, !(''cluster.x-k8s.io/control-plane'' in labels))'

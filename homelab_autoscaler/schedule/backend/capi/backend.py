@@ -47,7 +47,6 @@ from homelab_autoscaler.schedule.backend.capi.lookup import (
     POLL_INTERVAL,
     CapiObjectFinder,
     CapiObjects,
-    adopt_objects,
     describe_pause,
 )
 from homelab_autoscaler.schedule.backend.capi.node import (
@@ -197,7 +196,6 @@ class CapiBackend:
         objects = _objects_of(observed)
         if objects.machine is None:
             return self.create(scheduled_machine, observed, now)
-        adopt_objects(self._management.client, scheduled_machine, objects)
         if objects.location.problem is not None:
             return BackendResult()
         if not needs_remediation(objects.machine) or describe_pause(objects.cluster, objects.machine):

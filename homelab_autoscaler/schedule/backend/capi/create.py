@@ -26,7 +26,12 @@ from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError
 from homelab_autoscaler.schedule.backend.base import BackendResult, stored_refs
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS, server_version
-from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects, describe_pause
+from homelab_autoscaler.schedule.backend.capi.lookup import (
+    ALLOWED_GROUPS,
+    POLL_INTERVAL,
+    describe_foreign,
+    describe_pause,
+)
 from homelab_autoscaler.schedule.backend.capi.objects import (
     MachinePart,
     is_allowed_group,
@@ -286,7 +291,6 @@ class MachineCreator:
             return self._name_conflict(scheduled_machine, conflicting, now)
         if not plan.is_recorded(scheduled_machine):
             return BackendResult(done=False, refs=plan.apply_to(refs))
-        adopt_objects(self._client, scheduled_machine, objects)  # Existing parts may have been created by finos/5-spot.
         return self._create_missing(scheduled_machine, objects, plan, refs, now)
 
     def _create_missing(
@@ -356,10 +360,7 @@ class MachineCreator:
         """Return the result for an unrelated object that has the name of a part."""
         description = f'{conflicting.resource.kind} "{conflicting.name}"'
         if not conflicting.deleting:
-            text = (
-                f"{description} already exists and does not belong to this ScheduledMachine. Delete it, or give the "
-                "ScheduledMachine another name"
-            )
+            text = describe_foreign(conflicting, scheduled_machine)
             return _failure_result(
                 self._backoff.record_failure(scheduled_machine, MachineReason.FOREIGN_OBJECT, text, now)
             )

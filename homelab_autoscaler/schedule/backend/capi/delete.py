@@ -8,7 +8,6 @@ the infrastructure until either Cluster API has started its drain, or `drain.py`
 The order is strict, because deleting the infrastructure object first would remove the machine during its drain. Objects
 with another ScheduledMachine's UID are never deleted. Removal can resume after a crash at any point:
 
-- After a part that finos/5-spot created was annotated with the ScheduledMachine's UID, it is found by that annotation.
 - After the cordon, or after the Machine's timeouts and annotations were patched, the Machine is deleted.
 - After the hook was removed, it is not added again, because the Machine is already being deleted.
 - After the Machine's deletion started, the other parts wait until it is gone.
@@ -32,7 +31,7 @@ from homelab_autoscaler.lifecycle.shutdown.eviction import is_node_empty
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause
 from homelab_autoscaler.schedule.backend.capi.drain import advance_drain
-from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, adopt_objects, describe_pause
+from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, describe_pause
 from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.schedule.backend.capi.objects import (
     DRAIN_HOOK,
@@ -180,7 +179,6 @@ class MachineDeleter:
     def _advance(
         self, scheduled_machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
-        adopt_objects(self._client, scheduled_machine, objects)  # Annotates the parts that finos/5-spot created.
         capi_machine = objects.machine
         if capi_machine is None:  # The other parts may only be deleted once the Machine is gone.
             for _, part in objects.owned:

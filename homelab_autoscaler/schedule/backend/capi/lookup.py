@@ -1,7 +1,6 @@
-"""Finds the Cluster API objects of a ScheduledMachine, and adopts those that finos/5-spot created.
+"""Finds the Cluster API objects of a ScheduledMachine.
 
-finos/5-spot is the project that ScheduledMachine comes from. A ScheduledMachine has three *parts*: a bootstrap object,
-an infrastructure object and the Machine.
+A ScheduledMachine has three *parts*: a bootstrap object, an infrastructure object and the Machine.
 
 The objects are read from the API server on every reconcile. They have the same name as the ScheduledMachine, but the
 kinds in its spec may have changed since they were created. The bootstrap and infrastructure objects are therefore
@@ -15,22 +14,17 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-import structlog
-
-from homelab_autoscaler.runtime import ApiError, MergePatch
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP
 from homelab_autoscaler.schedule.backend.capi.locate import NodeLocation
 from homelab_autoscaler.schedule.backend.capi.objects import (
     GroupKindVersion,
     MachinePart,
     belongs_to,
-    has_uid_annotation,
     is_allowed_group,
     machine_node_name,
-    owners_without_schedule,
     referenced_kinds,
     split_api_version,
-    uid_metadata,
 )
 from homelab_autoscaler.schedule.validation import BOOTSTRAP_GROUPS, INFRASTRUCTURE_GROUPS
 
@@ -39,11 +33,9 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1beta1 import ScheduledMachine
-    from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, Unstructured
     from homelab_autoscaler.schedule.backend.capi.locate import NodeLocator
 
-log = structlog.get_logger(__name__)
 
 ALLOWED_GROUPS: Final = {MachinePart.BOOTSTRAP: BOOTSTRAP_GROUPS, MachinePart.INFRASTRUCTURE: INFRASTRUCTURE_GROUPS}
 """The API groups that are allowed for each part."""
@@ -92,6 +84,14 @@ class CapiObjects:
         return bool(self.node_name) and self.node is None
 
 
+def describe_foreign(obj: Unstructured, scheduled_machine: ScheduledMachine) -> str:
+    """Return the problem and its fix for an object that has the name of a part, but not the annotation."""
+    fix = "Delete it, or give the ScheduledMachine another name"
+    if any(owner.uid == scheduled_machine.uid for owner in obj.metadata.owner_references):
+        fix = "If 5-Spot created it, adopt it as described in docs/integrations/migrate-from-5-spot.md"
+    return f'{obj.resource.kind} "{obj.name}" already exists and does not belong to this ScheduledMachine. {fix}'
+
+
 def describe_pause(cluster: Unstructured | None, capi_machine: Unstructured | None = None) -> str:
     """Return which pause stops Cluster API and how to end it, or "" if there is none."""
     effect = "so Cluster API cannot add or remove the machine"
@@ -128,7 +128,8 @@ class CapiObjectFinder:
                 obj = self._discovery.get_object(kind, name, namespace)
                 if obj is None:
                     continue
-                if belongs_to(obj, scheduled_machine, capi_machine_uid=capi_machine.uid if capi_machine else None):
+                owners = {owner.uid for owner in obj.metadata.owner_references if owner.controller}
+                if belongs_to(obj, scheduled_machine) or (capi_machine is not None and capi_machine.uid in owners):
                     owned.append((part, obj))
                 else:
                     foreign.append(obj)
@@ -171,33 +172,3 @@ class CapiObjectFinder:
                 served = self._discovery.find(group, kind, version)
                 if served is not None and served.resource.namespaced:
                     yield served
-
-
-def adopt_objects(client: Client, scheduled_machine: ScheduledMachine, objects: CapiObjects) -> None:
-    """Add the UID annotation to objects that finos/5-spot created, and remove the ScheduledMachine as their owner.
-
-    Without the annotation, a part could not be recognized once its Machine is gone. With the owner reference, deleting
-    the ScheduledMachine could delete the Machine while pods are still running (see `owners_without_schedule`). A denied
-    patch is only logged, because parts that the Machine owns are garbage collected with it anyway.
-
-    Raises:
-        ApiError: A patch failed with a transient error.
-    """
-    for _, obj in objects.owned:
-        metadata = {} if has_uid_annotation(obj) else uid_metadata(scheduled_machine)
-        other_owners = owners_without_schedule(obj, scheduled_machine)
-        if other_owners is not None:  # The ScheduledMachine is an owner.
-            metadata = {
-                **metadata,
-                "ownerReferences": other_owners or None,
-                "resourceVersion": obj.metadata.resource_version,
-            }
-        if not metadata:
-            continue
-        metadata = {**metadata, "uid": obj.uid}  # The patch fails if the object was replaced.
-        try:
-            client.patch(type(obj), obj.name, obj.namespace, MergePatch({"metadata": metadata}))
-        except ApiError as error:
-            if not error.refused:
-                raise
-            log.warning("cannot adopt object", kind=obj.resource.kind, name=obj.name, error=error.message)

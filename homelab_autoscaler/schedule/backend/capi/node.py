@@ -96,8 +96,7 @@ def _decide_taint(taint: Taint, applied: NodeTaint | None, desired: NodeTaint | 
         conflict = f"{_describe_taint(taint)} was changed by a user or another controller, so it is not removed"
         return _TaintDecision(on_node=taint, managed=applied, conflict=conflict)
     if _taint_value(desired) == _taint_value(taint):
-        is_recorded_by_five_spot = applied is not None and applied.value is None  # 5-Spot records no values.
-        return _TaintDecision(on_node=taint, managed=desired if is_managed or is_recorded_by_five_spot else None)
+        return _TaintDecision(on_node=taint, managed=desired if is_managed else None)
     if is_managed:
         return _TaintDecision(on_node=_to_core_taint(desired), managed=desired)
     conflict = (

@@ -1,9 +1,7 @@
 """Builds and inspects the Cluster API objects of a ScheduledMachine.
 
 An object belongs to a ScheduledMachine if it is annotated with that ScheduledMachine's UID (`ANNOTATION_MACHINE_UID`).
-Objects can also come from finos/5-spot, the operator that defined the ScheduledMachine API. Those have no annotation
-and are recognized by their owner reference, or by name and label if they have no owner. Other objects with the same
-name are never modified.
+Other objects with the same name are never modified.
 
 This is also the only module that handles the differences between the Machine versions:
 
@@ -51,50 +49,16 @@ def part_manifest(scheduled_machine: ScheduledMachine, template: EmbeddedObject)
 def machine_manifest(scheduled_machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
     """Return the manifest of the Machine.
 
-    It has no owner reference, for the reason given in `owners_without_schedule`. The ScheduledMachine's finalizer
-    ensures that the Machine is deleted instead.
+    It has no owner reference. On foreground deletion (`kubectl delete --cascade=foreground`, Argo CD), the garbage
+    collector would delete the Machine and its infrastructure while pods are still running, even with
+    `blockOwnerDeletion: false`. The ScheduledMachine's finalizer ensures that the Machine is deleted instead.
     """
     return {"metadata": _metadata(scheduled_machine, scheduled_machine.spec.machine_template), "spec": spec}
 
 
-def belongs_to(obj: KubeObject, scheduled_machine: ScheduledMachine, capi_machine_uid: str | None = None) -> bool:
-    """Return whether the object was created for this ScheduledMachine.
-
-    Args:
-        obj: An object of any kind.
-        scheduled_machine: The ScheduledMachine.
-        capi_machine_uid: The UID of its Cluster API Machine, if that exists. Objects that the Machine owns also count.
-    """
-    annotated_uid = obj.metadata.annotations.get(ANNOTATION_MACHINE_UID)
-    if annotated_uid is not None:
-        return annotated_uid == scheduled_machine.uid
-    owner = obj.metadata.controller_owner()
-    if owner is not None:
-        return owner.uid in {scheduled_machine.uid, capi_machine_uid}
-    has_label = obj.metadata.labels.get(LABEL_SCHEDULED_MACHINE) == scheduled_machine.name
-    return has_label and not obj.metadata.owner_references and obj.name == scheduled_machine.name
-
-
-def owners_without_schedule(obj: KubeObject, scheduled_machine: ScheduledMachine) -> list[JsonObject] | None:
-    """Return the object's owner references without the ScheduledMachine, or None if there is none to remove.
-
-    The ScheduledMachine must not own its objects. On foreground deletion (`kubectl delete --cascade=foreground`, Argo
-    CD), the garbage collector would delete the Machine and its infrastructure at once, while pods are still running.
-    `blockOwnerDeletion: false` does not help, because kube-controller-manager still deletes the dependents first.
-    """
-    owners = obj.metadata.owner_references
-    remaining = [owner for owner in owners if owner.uid != scheduled_machine.uid]
-    return [owner.to_json() for owner in remaining] if len(remaining) < len(owners) else None
-
-
-def has_uid_annotation(obj: KubeObject) -> bool:
-    """Return whether the object is annotated with the UID of any ScheduledMachine."""
-    return ANNOTATION_MACHINE_UID in obj.metadata.annotations
-
-
-def uid_metadata(scheduled_machine: ScheduledMachine) -> JsonObject:
-    """Return the metadata that identifies an object as belonging to the ScheduledMachine."""
-    return {"annotations": {ANNOTATION_MACHINE_UID: scheduled_machine.uid}}
+def belongs_to(obj: KubeObject, scheduled_machine: ScheduledMachine) -> bool:
+    """Return whether the object is annotated with the UID of this ScheduledMachine."""
+    return obj.metadata.annotations.get(ANNOTATION_MACHINE_UID) == scheduled_machine.uid
 
 
 def object_ref(obj: KubeObject) -> ObjectRef:

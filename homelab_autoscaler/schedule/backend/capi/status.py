@@ -14,7 +14,7 @@ from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.schedule.backend.base import MachineRefs
 from homelab_autoscaler.schedule.backend.capi.delete import abandon_hint, stuck_objects
-from homelab_autoscaler.schedule.backend.capi.lookup import describe_pause
+from homelab_autoscaler.schedule.backend.capi.lookup import describe_foreign, describe_pause
 from homelab_autoscaler.schedule.backend.capi.node import applied_taints
 from homelab_autoscaler.schedule.backend.capi.objects import (
     MachinePart,
@@ -77,7 +77,7 @@ def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiOb
     return condition
 
 
-def _readiness(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
+def _readiness(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:  # noqa: PLR0911 - one return per state
     stuck = stuck_objects(objects, now)
     if stuck:
         return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(scheduled_machine, stuck[0]))
@@ -85,6 +85,9 @@ def _readiness(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: d
     if location.problem is not None:
         return location.problem.to_condition(MachineCondition.MACHINE_READY)
     if capi_machine is None:
+        for obj in objects.foreign:
+            if obj.resource.kind == "Machine" and not obj.deleting:
+                return _condition(False, MachineReason.FOREIGN_OBJECT, describe_foreign(obj, scheduled_machine))
         leftover_note = f", but its node {location.leftover_node.name} still exists" if location.leftover_node else ""
         blocking = "; ".join(
             f'{obj.resource.kind} "{obj.name}" is being deleted{_describe_finalizers(obj)}'

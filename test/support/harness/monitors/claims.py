@@ -21,7 +21,6 @@ from harness.monitors.base import (
 from harness.monitors.ground_truth import node_ready
 from harness.monitors.power import MANUAL_SENDER, is_abandoned
 from harness.record import ObjectChange, PowerChange, PowerCommand
-from homelab_api import names
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
@@ -118,11 +117,6 @@ def _stays_on_for_person(slot: str, state: ReplayState) -> bool:
     return is_manual and (PowerOnState.BY_OWNER in record or PowerOnState.BY_USER in record)
 
 
-def _is_previous_controllers(claim: JsonObject) -> bool:
-    """Return whether the claim is not taken over from homecluster-dev/homelab-autoscaler yet."""
-    return names.FINALIZER_PREVIOUS_CONTROLLER in claim["metadata"].get("finalizers", ())
-
-
 class ValidPhaseTransitions(Monitor):
     """Claims make only valid phase transitions, terminal phases are final, and only the operator changes phases."""
 
@@ -136,7 +130,7 @@ class ValidPhaseTransitions(Monitor):
             return
         if new_phase not in _VALID_TRANSITIONS.get(old_phase, set()):
             yield f"claim {entry.name} moved from {old_phase or 'pending'} to {new_phase or 'nothing'}"
-        if not state.author(entry) and not _is_previous_controllers(entry.after):
+        if not state.author(entry):
             yield f"another client moved claim {entry.name} to {new_phase}"
 
 
@@ -176,8 +170,6 @@ class ReadyOrEndedInTime(Monitor):
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if not isinstance(entry, ObjectChange) or entry.kind != "claim" or entry.before is None:
-            return
-        if _is_previous_controllers(entry.before):
             return
         if self._is_overdue(entry.before, entry.at, state) and entry.after is not None and not is_starting(entry.after):
             yield f"claim {entry.name} was {phase(entry.before) or 'pending'} past its deadline"

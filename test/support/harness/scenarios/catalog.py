@@ -10,7 +10,6 @@ from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.rollouts import ROLLOUT_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
-from harness.scenarios.takeover import TAKEOVER_SCENARIOS
 from harness.scenarios.ups import UPS_SCENARIOS
 from harness.scenarios.wake_on_demand import WAKE_SCENARIOS
 
@@ -26,7 +25,6 @@ FEATURES = {
     "maintenance": MAINTENANCE_SCENARIOS,
     "wake on demand": WAKE_SCENARIOS,
     "rollouts": ROLLOUT_SCENARIOS,
-    "takeover": TAKEOVER_SCENARIOS,
     "cluster api": CAPI_SCENARIOS,
 }
 SCENARIOS = {scenario.name: scenario for scenarios in FEATURES.values() for scenario in scenarios}

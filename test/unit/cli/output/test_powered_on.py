@@ -1,6 +1,7 @@
 """Tests for the list of machines that are, or may be, still powered on."""
 
 import pytest
+from harness.builders import job_template
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
@@ -40,13 +41,10 @@ def claim(phase="booting", *, committed=True, **status):
 
 
 def shutdown_job(condition):
-    owner = {"apiVersion": "x/v1", "kind": "NodeClaim", "name": "c", "uid": "uid-c", "controller": True}
-    metadata = {
-        "name": "j",
-        "labels": {"type": "shutdown", "infra.homecluster.dev/node": "a"},
-        "ownerReferences": [owner],
-    }
-    return Job.from_json({"metadata": metadata, "status": {"conditions": [{"type": condition, "status": "True"}]}})
+    spec = {"template": job_template("shutdown", "a", "uid-c")}
+    return Job.from_json(
+        {"metadata": {"name": "j"}, "spec": spec, "status": {"conditions": [{"type": condition, "status": "True"}]}}
+    )
 
 
 def listed(**objects):

@@ -4,6 +4,7 @@ import io
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from harness.builders import job_template
 from rich.console import Console
 
 from homelab_api.core import CoreNode, Job, Pod
@@ -66,7 +67,7 @@ def job(kind, *, suspend=False, done=False):
                 "labels": {"type": kind},
                 "ownerReferences": [{"apiVersion": "x/v1", "kind": "Node", "name": "rack-1", "uid": "uid-rack-1"}],
             },
-            "spec": {"suspend": suspend},
+            "spec": {"suspend": suspend, "template": job_template(kind, "rack-1")},
             "status": {"conditions": [{"type": "Complete", "status": "True"}] if done else []},
         }
     )

@@ -343,4 +343,3 @@ def test_job_was_unsuspended_by_the_operator_only_with_a_token_for_its_claim(mak
     assert was_unsuspended_by_operator(stored_job(make, token="lease/1/uid-c")) is True
     for token in ("lease/1/uid-other", "1/uid-c", "a/lease/1/uid-c", None):
         assert was_unsuspended_by_operator(stored_job(make, token=token)) is False
-    assert was_unsuspended_by_operator(make.job()), "the previous controller writes no token"

@@ -4,6 +4,7 @@ import json
 from datetime import timedelta
 
 import pytest
+from harness.builders import job_template
 
 from homelab_api import names
 from homelab_api.core import Job
@@ -115,7 +116,7 @@ def startup_job(make, created, *, suspend=False, done=False):
                 "creationTimestamp": timestamp(make, created),
                 "labels": {names.LABEL_JOB_TYPE: names.JOB_TYPE_STARTUP, names.LABEL_NODE: "worker-02"},
             },
-            "spec": {"suspend": suspend},
+            "spec": {"suspend": suspend, "template": job_template("startup", "worker-02")},
             "status": status,
         }
     )

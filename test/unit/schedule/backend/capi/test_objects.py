@@ -15,7 +15,6 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
     machine_manifest,
     machine_node_name,
     machine_spec,
-    owners_without_schedule,
     referenced_kinds,
     status_summary,
 )
@@ -35,8 +34,8 @@ def machine(version, spec=None, status=None, **metadata):
     return kind.from_json({"metadata": {"name": "web", **metadata}, "spec": spec or {}, "status": status or {}})
 
 
-def owned_by(uid, *, controller=True):
-    return {"ownerReferences": [{"apiVersion": "v1", "kind": "K", "name": "o", "uid": uid, "controller": controller}]}
+def owned_by(uid):
+    return {"ownerReferences": [{"apiVersion": "v1", "kind": "K", "name": "o", "uid": uid, "controller": True}]}
 
 
 @pytest.mark.requirement("SCHEDULE-44")
@@ -46,22 +45,12 @@ def owned_by(uid, *, controller=True):
         ({"annotations": {ANNOTATION_MACHINE_UID: "sm"}}, True),
         ({"annotations": {ANNOTATION_MACHINE_UID: "sm"}, **owned_by("other")}, True),
         ({"annotations": {ANNOTATION_MACHINE_UID: "older"}, **owned_by("sm")}, False),
-        (owned_by("sm"), True),
-        (owned_by("its machine"), True),
-        ({**owned_by("other"), **LABELLED}, False),
-        (LABELLED, True),
-        ({**LABELLED, "name": "web-2"}, False),
-        ({**LABELLED, **owned_by("a cluster", controller=False)}, False),
-        ({"labels": {LABEL_SCHEDULED_MACHINE: "api"}}, False),
+        ({**owned_by("sm"), **LABELLED}, False),
         ({}, False),
     ],
 )
-def test_ownership_is_decided_by_uid_then_owner_reference_then_name_and_label(metadata, is_owned):
-    assert belongs_to(machine("v1beta2", **metadata), scheduled_machine(), "its machine") is is_owned
-
-
-def test_owner_reference_with_empty_uid_does_not_imply_ownership():
-    assert not belongs_to(machine("v1beta2", **owned_by("")), scheduled_machine())
+def test_ownership_is_decided_only_by_the_uid_annotation(metadata, is_owned):
+    assert belongs_to(machine("v1beta2", **metadata), scheduled_machine()) is is_owned
 
 
 def test_operator_labels_and_annotations_override_template():
@@ -173,12 +162,6 @@ def test_node_with_the_same_provider_id_on_other_hardware_does_not_match(system_
 )
 def test_machine_phase_and_message_are_summarized(status, expected):
     assert status_summary(machine("v1beta2", status=status)) == expected
-
-
-def test_only_the_owner_reference_to_the_scheduled_machine_is_removed():
-    other, own = (owned_by(uid)["ownerReferences"] for uid in ("other", "sm"))
-    assert owners_without_schedule(machine("v1beta2", ownerReferences=other), scheduled_machine()) is None
-    assert owners_without_schedule(machine("v1beta2", ownerReferences=own + other), scheduled_machine()) == other
 
 
 STUCK_MESSAGE = (

@@ -25,7 +25,7 @@ from homelab_simulation.clusterapi import ClusterApi
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(500), pytest.mark.exhaustive]
 
-STOP, DELETE_POLICY, INSTALL, _ = code_blocks("integrations/migrate-from-5-spot.md", "sh", nested=True)
+STOP, DELETE_POLICY, ADOPT, INSTALL, _ = code_blocks("integrations/migrate-from-5-spot.md", "sh", nested=True)
 KINDS = ClusterApi("v1beta2").kinds
 CLUSTER, MACHINE, BOOTSTRAP, CHASSIS = (
     model_for(ResourceInfo(kind.group, kind.version, kind.kind, kind.plural))
@@ -151,11 +151,13 @@ def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
     with HelmCluster(tmp_path) as world:
         install_five_spot(world, stored_version)
         create_objects(world, stored_version)
+        spec = world.client.get(MACHINE, "web", "lab").spec
+        unrelated = create(world, MACHINE, {"metadata": {"name": "unrelated"}, "spec": spec}, namespace="default")
         parts = part_states(world)
         assert len(parts) == 3
         assert sum("5-Spot" in entry["message"] for entry in migration_findings(world)) == 2
 
-        world.shell(f"{STOP}\n{DELETE_POLICY}\n{INSTALL.strip()} --set replicaCount=0", ROOT)
+        world.shell(f"{STOP}\n{DELETE_POLICY}\n{ADOPT}\n{INSTALL.strip()} --set replicaCount=0", ROOT)
         world.kubectl("wait", "crd", "--all", "--for=condition=Established", "--timeout=80s")
         world.create_prerequisites()
         world.route_webhook_to_manager()
@@ -163,16 +165,16 @@ def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
 
         def phases():
             machines = world.client.list(ScheduledMachine, "lab").items
-            taken_over = [
+            reconciled = [
                 machine for machine in machines if "KataIgnored" in [c.type for c in machine.status.conditions]
             ]
-            return {machine.name: machine.status.phase for machine in taken_over}
+            return {machine.name: machine.status.phase for machine in reconciled}
 
         def wait(what, predicate):
             world.pool().until(what, predicate)
 
         with world.manager(*(flag for flag in arguments[1:] if "-address=" not in flag)):
-            wait("all are taken over", lambda: phases() == {"web": "Active", "idle": "Inactive", "paused": "Disabled"})
+            wait("all are reconciled", lambda: phases() == {"web": "Active", "idle": "Inactive", "paused": "Disabled"})
             assert_both_versions_are_validated(world, "lab")
             assert migration_findings(world) == []
             assert re.search(r"sm/web +home +Active", world.shell("homelab-autoscaler status"))
@@ -184,8 +186,9 @@ def test_a_release_adopts_the_machines_of_five_spot(tmp_path, stored_version):
             )
             assert not world.client.get(CoreNode, "web").spec.unschedulable
             assert part_states(world) == parts
+            assert world.client.get(MACHINE, "unrelated", "default") == unrelated
 
-            # The operator's token can create a Machine with a version, and can remove the one that it took over.
+            # The operator's token can create a Machine with a version, and can remove the adopted one.
             for name, enabled in (("web", False), ("paused", True)):
                 world.client.patch(ScheduledMachine, name, "lab", MergePatch({"spec": {"enabled": enabled}}))
             wait(

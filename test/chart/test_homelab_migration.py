@@ -12,17 +12,20 @@ from installed.helm import CHART, HelmCluster
 from typer.testing import CliRunner
 from upstream import homelab
 from upstream.crds import upstream_crd
-from upstream.homelab_state import PreviousController
+from upstream.homelab_state import PreviousController, create_node_of_sleeping_machine
 
 from homelab_api import names
+from homelab_api.conditions import find_condition
+from homelab_api.core import CoreNode
+from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.cli.commands import doctor, status
+from homelab_autoscaler.cli.commands import doctor
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(500), pytest.mark.exhaustive]
 
-STOP, SAVE, INSTALL, MOVE, _, DELETE_OLD, *ROLL_BACK = code_blocks(
+VARIABLES, STOP, REMOVE, INSTALL, APPLY, STATUS, CLAIM, ENABLE, ROLL_BACK = code_blocks(
     "integrations/migrate-from-homelab-autoscaler.md", "sh"
 )
 PREVIOUS_MANAGER = "homelab-autoscaler-controller-manager"
@@ -80,24 +83,25 @@ class Migration:
         self.run("kubectl wait crd --all --for=condition=Established --timeout=80s")
 
     def run(self, script):
-        return self.world.shell(script, self.folder)
+        return self.world.shell(VARIABLES + script, self.folder)
 
-    def add_pool(self, namespace, states, **pod):
-        """Create a machine for each state: `ready`, `draining` or `off`. Return their names."""
-        world = self.world
+    def add_pool(self, states):
+        """Create a machine for each state: `ready`, `draining`, `asleep` or `off` (no Node). Return their names."""
+        world, namespace, pod = self.world, OPERATOR_NAMESPACE, {"serviceAccount": "controller-manager"}
         pool = PoolClient(world.kubeconfig, namespace, world.settings)
-        if namespace != OPERATOR_NAMESPACE:
-            self.run(f"kubectl create namespace {namespace}")
         world.create_bmc_secret(namespace)
         pool.create_group()
-        machines = [world.add_machine(pool, state, on=state != "off") for state in states]
+        machines = [world.add_machine(pool, state, on=state in {"ready", "draining"}) for state in states]
         for machine, state in zip(machines, states, strict=True):
             labels = {names.LABEL_GROUP: None, "group": "pool"}
             patch = {"metadata": {"labels": labels}, "spec": {"startupPodSpec": pod, "shutdownPodSpec": pod}}
             world.client.patch(Node, machine, namespace, MergePatch(patch))
             previous = PreviousController(world.client, namespace, machine)
-            previous.observe(state)
-            if state != "off":
+            previous.observe("off" if state == "asleep" else state)
+            if state == "asleep":
+                create_node_of_sleeping_machine(world.client, f"node-{machine}")
+                previous.mark_node(cordon=True)
+            elif state != "off":
                 pool.until("the node is Ready", lambda machine=machine: pool.is_node_ready(f"node-{machine}"))
                 previous.mark_node(cordon=state == "draining")
                 previous.claim("ready", deleting=state == "draining")
@@ -105,23 +109,24 @@ class Migration:
         pool.close()
         return machines
 
-    def uids(self):
-        kinds = f"groups.{names.GROUP},nodes.{names.GROUP},nodeclaims.{names.GROUP}"
-        return set(self.run(f"kubectl get {kinds} -A -o jsonpath='{{.items[*].metadata.uid}}'").split())
-
     def install(self):
-        """Run the guide up to the installation, and point the webhook to the operator's local process."""
-        uids = self.uids()
+        """Run the guide up to the installation."""
         fail = {"webhooks": [{"name": "previous.example.com", "failurePolicy": "Fail"}]}
         self.world.kubectl("patch", "validatingwebhookconfiguration", PREVIOUS_WEBHOOK, "-p", json.dumps(fail))
-        self.run(STOP + SAVE + INSTALL + "kubectl wait crd --all --for=condition=Established --timeout=80s")
-        assert self.uids() == uids
+        self.run(STOP + REMOVE + INSTALL + "kubectl wait crd --all --for=condition=Established --timeout=80s")
+
+    def manager(self):
+        """Run the operator as a local process, in the mode that the release sets."""
         service = {"spec": {"type": "ExternalName", "externalName": "localhost", "ipFamilies": None}}
         self.world.kubectl("patch", "service", WEBHOOK, "-n", OPERATOR_NAMESPACE, "-p", json.dumps(service))
         hooks = self.run(f"kubectl get validatingwebhookconfiguration {MANAGER} -o jsonpath='{{.webhooks[*].name}}'")
         client_config = {"service": {"port": self.world.webhook_port}}
         patch = {"webhooks": [{"name": name, "clientConfig": client_config} for name in hooks.split()]}
         self.world.kubectl("patch", "validatingwebhookconfiguration", MANAGER, "-p", json.dumps(patch))
+        deployment = self.world.client.get(Deployment, MANAGER, OPERATOR_NAMESPACE)
+        return self.world.manager(
+            *(flag for flag in deployment.spec.template.spec.containers[0].args if "dry-run" in flag)
+        )
 
     def failed_checks(self):
         output = CliRunner().invoke(doctor.app, ["--no-probe", "-ojson", "--kubeconfig", self.world.kubeconfig]).stdout
@@ -134,65 +139,45 @@ def world(tmp_path):
         yield found
 
 
-def wait_until_taken_over(pool, running):
-    def is_done():
-        claims = sorted((claim.slot_name, claim.phase, claim.metadata.finalizers) for claim in pool.claims())
-        slots = pool.client.list(Node, pool.namespace).items
-        is_idle = all(
-            slot.status.display_status and names.ANNOTATION_LOCK not in slot.metadata.annotations for slot in slots
-        )
-        return is_idle and claims == [(machine, "ready", [names.FINALIZER_MACHINE]) for machine in sorted(running)]
-
-    pool.until("every running machine has a ready claim", is_done)
-
-
-def test_a_release_adopts_running_machines_in_both_layouts(world, tmp_path):
-    migration, pool = Migration(world, tmp_path, with_helm=True), world.pool()
-    ready, draining = migration.add_pool(POOLS_NAMESPACE, ["ready", "draining"])
-    moved, off = migration.add_pool(OPERATOR_NAMESPACE, ["ready", "off"], serviceAccount="controller-manager")
-    machines = (ready, draining, moved, off)
-    migration.install()
-    world.create_manager_pod()
-    assert PREVIOUS_MANAGER not in migration.run("kubectl get deployments -A")
-    with world.manager():
-        wait_until_taken_over(pool, [ready, draining])
-        assert "manifests migrate" in migration.failed_checks()["Migration"]
-        output = CliRunner().invoke(status.app, ["--kubeconfig", world.kubeconfig]).output
-        assert all(text in output for text in (*machines, "manifests migrate"))
-        rejected = world.kubectl(
-            "create", "-n", OPERATOR_NAMESPACE, "-f-", stdin=json.dumps(homelab.slot()), check=False
-        )
-        assert "manifests migrate" in rejected.stderr
-        edit = json.dumps({"spec": {"nodeLabels": {"rack": "1"}}})
-        edited = world.kubectl("patch", "slot", off, "-n", OPERATOR_NAMESPACE, "--type=merge", "-p", edit)
-        assert "manifests migrate" in edited.stderr
-
-        migration.run(MOVE)
-        wait_until_taken_over(pool, [ready, draining, moved])
-        assert f"{moved}-x7k2p" in [claim.name for claim in pool.claims()]
-        assert migration.run(f"kubectl get secrets -n {POOLS_NAMESPACE} -o name").split() == ["secret/bmc"]
-        migration.run(DELETE_OLD)
-        assert migration.failed_checks() == {}
-        assert [world.commands(machine) for machine in machines] == [[], [], [], []]
-
-        claim = pool.create_claim(off)
-        pool.until("a moved slot boots its machine", lambda: pool.phase(claim) == "ready")
-    assert "403)" not in world.log()
-
-
 @pytest.mark.parametrize("with_helm", [True, False], ids=["helm", "kubectl"])
-def test_a_release_adopts_the_crds_and_can_be_rolled_back(world, tmp_path, with_helm):
-    migration = Migration(world, tmp_path, with_helm=with_helm)
-    (machine,) = migration.add_pool(OPERATOR_NAMESPACE, ["ready"])
-    uids = migration.uids()
+def test_a_release_adopts_running_machines_and_keeps_the_others_wakeable(world, tmp_path, with_helm):
+    migration, pool = Migration(world, tmp_path, with_helm=with_helm), world.pool()
+    machines = ready, draining, asleep, _ = migration.add_pool(["ready", "draining", "asleep", "off"])
+
+    def nodes():
+        return {node.uid: node.spec.unschedulable for node in world.client.list(CoreNode).items}
+
+    def claims():
+        return {claim.slot_name: (claim.spec.request.call, claim.phase) for claim in pool.claims()}
+
+    uncordoned = dict.fromkeys(nodes(), False)
     assert {"CRDs", "Migration"} <= migration.failed_checks().keys()
     migration.install()
     world.create_manager_pod()
-    with world.manager():
-        migration.run(MOVE)
-        wait_until_taken_over(world.pool(), [machine])
+    with migration.manager():
+        slot = json.dumps(homelab.slot())
+        rejected = world.kubectl("create", "-n", OPERATOR_NAMESPACE, "-f-", stdin=slot, check=False)
+        assert "manifests migrate" in rejected.stderr
+        migration.run(APPLY)
+        pool.until("each slot has a status", lambda: all(pool.slot(name).status.display_status for name in machines))
+        assert draining in migration.run(STATUS)
+        migration.run(CLAIM.replace("MACHINE", ready))
+        assert claims() == {ready: ("Manual", "pending")}
+    assert migration.run(f"kubectl get secrets -n {POOLS_NAMESPACE} -o name").split() == ["secret/bmc"]
+
+    # Helm cannot change the redirected Service back, so let it create a new one.
+    migration.run(f"kubectl delete service {WEBHOOK} -n {OPERATOR_NAMESPACE}\n{ENABLE}")
+    with migration.manager():
+        pool.until("both are ready", lambda: claims() == {ready: ("Manual", "ready"), draining: ("Adopt", "ready")})
+        assert migration.failed_checks() == {}
+        assert find_condition(pool.slot(asleep).status.conditions, "NodeKept").reason == "StorageUnknown"
+        assert [world.commands(machine) for machine in machines] == [[], [], [], []]
+        claim = pool.create_claim(asleep)
+        pool.until("the sleeping machine has booted", lambda: pool.phase(claim) == "ready")
+        assert nodes() == uncordoned
+    assert "403)" not in world.log()
+
     if with_helm:
-        migration.run(f"kubectl delete pod --all -n {OPERATOR_NAMESPACE}\n" + "".join(ROLL_BACK))
+        migration.run(f"kubectl delete pod --all -n {OPERATOR_NAMESPACE}\n" + ROLL_BACK.replace("REVISION", "1"))
         assert migration.run("kubectl get deployments -A -o name").split() == [f"deployment.apps/{PREVIOUS_MANAGER}"]
-        assert migration.uids() == uids
-    assert world.commands(machine) == []
+    assert [len(world.commands(machine)) for machine in machines] == [0, 0, 1, 0]

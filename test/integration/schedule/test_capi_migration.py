@@ -1,4 +1,4 @@
-"""Test of adopting objects that finos/5-spot created."""
+"""A Machine that finos/5-spot created is managed only after a user has adopted it."""
 
 import pytest
 
@@ -12,8 +12,8 @@ def object_ref(world, kind):
 
 
 @pytest.mark.requirement("SCHEDULE-30")
-@pytest.mark.parametrize("world", ["v1beta1", "v1beta2"], indirect=True)
-def test_five_spot_objects_are_adopted_and_later_deleted(world):
+@pytest.mark.parametrize("is_open", [True, False])
+def test_five_spot_machine_is_reported_and_kept_until_it_is_adopted(world, is_open):
     """finos/5-spot sets an owner reference on the Machine, only labels on the other objects, and no annotation."""
     made = world.define()
     world.reconciler = None
@@ -28,11 +28,18 @@ def test_five_spot_objects_are_adopted_and_later_deleted(world):
     uid = world.create(kinds.machine, {"metadata": metadata, "spec": spec})["metadata"]["uid"]
 
     world.start()
+    world.set_window(is_open=is_open)
+    world.run(30)
+    reason, message = world.reported()
+    assert reason == "ForeignObject"
+    assert "migrate-from-5-spot.md" in message
+    assert {target for _, target in world.writes()} == {"scheduledmachines/web"}
+
+    world.set_window(is_open=True)
+    adopted = {"ownerReferences": None, "annotations": {ANNOTATION_MACHINE_UID: made.uid}}
+    world.patch(kinds.machine, "web", {"metadata": adopted})
     world.wait_until_ready()
     assert world.machine["metadata"]["uid"] == uid
     assert world.created() == []
-    for part in (world.machine, world.bootstrap, world.chassis):
-        assert part["metadata"]["annotations"][ANNOTATION_MACHINE_UID] == made.uid
-    assert "ownerReferences" not in world.machine["metadata"]
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
