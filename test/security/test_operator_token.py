@@ -447,10 +447,10 @@ def test_token_writes_only_the_cluster_api_objects_of_schedules(cluster, thief, 
         attacks = [
             ("POST", path.replace(UNLABELLED, "default"), box("new", scheduled)),
             ("POST", path, box("new", {**scheduled, "labels": {"cluster.x-k8s.io/control-plane": ""}})),
-            ("PATCH", f"{path}/foreign", {"metadata": scheduled}),
             ("DELETE", f"{path}/foreign"),
-            ("PATCH", f"{path}/own/status", {"status": {"ready": True}}),
         ]
         assert [outcome(thief, *attack) for attack in attacks] == [CLUSTER_API_POLICY] * len(attacks)
+        assert outcome(thief, "PATCH", f"{path}/foreign", {"metadata": scheduled}) == RBAC
+        assert outcome(thief, "PATCH", f"{path}/own/status", {"status": {"ready": True}}) == RBAC
     finally:
         admin.delete(f"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{MANAGER}-cluster-api")
