@@ -43,8 +43,6 @@ jobs:
         with:
           init-shell: none
       - run: make test-all
-        env:
-          MODEL_SEED: ${{ github.run_number }}
 
   kubernetes:
     name: Kubernetes ${{ matrix.kubernetes }}
