@@ -80,6 +80,19 @@ def test_cancelled_boot_deletes_startup_job_before_creating_shutdown_job(cluster
     assert cluster.power() == "off"
 
 
+def test_claim_is_kept_if_machine_ignores_its_shutdown_and_its_node_status_is_unknown(cluster):
+    cluster.add_machine(boot_seconds=2)
+    cluster.set_power_script("off", "m", commands_sent=0, code=0)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
+    cluster.run(5)
+    cluster.set_node_condition("Ready", "Unknown")  # Only the reason NodeStatusUnknown shows a missing heartbeat.
+    cluster.run(0.5)
+    assert cluster.power() == "up"
+    assert cluster.phase(claim) != "gone"
+    assert cluster.node() is not None
+
+
 def claim_with_exhausted_shutdowns(cluster):
     """Return a deleted claim that has used all its shutdown attempts."""
     cluster.add_machine(boot_seconds=10)

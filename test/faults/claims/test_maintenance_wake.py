@@ -178,6 +178,13 @@ def test_invalid_window_is_reported_and_wakes_nothing(cluster):
     assert cluster.claims() == []
 
 
+def test_cordoned_machine_stays_on_after_the_duration(cluster):
+    start_wake(cluster, duration="10s")
+    cordon(cluster)
+    cluster.run(20)
+    assert job_commands(cluster) == ["on"]
+
+
 def _reclaim(cluster, on):
     if on:
         body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}

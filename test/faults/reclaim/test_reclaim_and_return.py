@@ -53,6 +53,20 @@ def is_reclaimed(cluster):
     return found is not None and found.status.phase == "Held"
 
 
+def test_schedule_that_is_enabled_during_ejection_is_not_disabled_again(cluster):
+    cluster.add_machine(boot_seconds=2, slot={"killIfCommands": ["steam"]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("ready", lambda: has_ready_claim(cluster))
+    cluster.create_pod("work")
+    cluster.intercept_requests(lambda _, target: (503, b"{}") if "/pods/work" in target else None)
+    request_reclaim(cluster)
+    cluster.until("disabled", lambda: not cluster.scheduled_machine().spec.schedule.enabled, within=5)
+    cluster.apply_schedule(schedule={"enabled": True})
+    cluster.run(5)
+    assert not is_reclaimed(cluster)
+    assert cluster.scheduled_machine().spec.schedule.enabled
+
+
 @pytest.mark.exhaustive
 @pytest.mark.requirement("RECLAIM-17", "RECLAIM-30")
 def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):

@@ -10,6 +10,7 @@ from itertools import pairwise
 import pytest
 from virtual.cluster import START, VirtualCluster, run_sync
 from virtual.request_hooks import RequestHook
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api.core import CoreNode, Lease
 from homelab_api.fivespot.v1beta1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_OVERRIDE, FINALIZER, ScheduledMachine
@@ -49,6 +50,10 @@ def active_workstation(workstation):
     workstation.until("in service", lambda: [str(claim.phase) for claim in active_claims(workstation)] == ["ready"])
     workstation.run(1)
     return workstation
+
+
+def is_claim_creation(method, target, _body):
+    return method == "POST" and "/nodeclaims" in target
 
 
 def phase(cluster, name="hours"):
@@ -559,15 +564,18 @@ def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
     cluster = workstation
     reclaim = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
     cluster.client.create_json(NodeReclaim, reclaim, "lab")
+    # Stop at the first claim. The reclaim would end it, and the schedule would replace it in an endless loop.
+    hook = RequestHook(cluster, is_claim_creation, kills_operator=True)
     cluster.advance_to("09:06")
     assert phase(cluster) == "Disabled"
     assert condition_state(cluster) == ("False", "EmergencyReclaimDisabledSchedule")
     cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"schedule": {"enabled": True}}}))
     cluster.run(60)
+    assert not cluster.claims()
     assert (phase(cluster), condition_state(cluster)) == ("EmergencyRemove", ("False", "EmergencyReclaim")), (
         "reapplying the manifest must not undo a manual reclaim"
     )
-    assert not cluster.claims()
+    hook.cancel()
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("in service", lambda: is_ready(cluster))
 
@@ -706,6 +714,44 @@ def wait_until_ready(cluster):
     cluster.until("ready", lambda: is_ready(cluster), within=30)
 
 
+def test_schedule_creates_no_claim_after_the_last_boot_attempt():
+    with VirtualCluster(settings=Settings(max_attempts=1)) as cluster:
+        cluster.start()
+        cluster.set_power_script("on", "m", commands_sent=0, code=1)
+        open_short_window(cluster)
+        (first,) = cluster.claims()
+        cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+        # Stop at the next claim, which would fail and be replaced in an endless loop.
+        RequestHook(cluster, is_claim_creation, kills_operator=True)
+        cluster.run(60)
+        assert [claim.uid for claim in cluster.claims()] == [first.uid]
+        assert condition_state(cluster, "MachineReady") == ("False", "Exhausted")
+
+
+def test_deleting_a_schedule_lets_the_autoscaler_remove_its_machine_again(cluster):
+    cluster.add_machine(boot_seconds=2)
+    cluster.claim_and_wait_until_ready()
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.run(1)
+    assert ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations
+    cluster.client.delete(ScheduledMachine, "hours", "lab")
+    cluster.run(1)
+    assert ANNOTATION_SCALE_DOWN_DISABLED not in cluster.node().metadata.annotations
+
+
+def test_crash_after_the_schedule_deletes_its_claim_does_not_skip_the_next_window(cluster):
+    cluster.add_machine()
+    add_foreign_lock(cluster, "scale-up", 100)  # The claim stays pending, so its deletion leaves no record.
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}, {"from": "09:02", "to": "10:00"}]})
+    crash = RequestHook(cluster, lambda method, *_: method == "DELETE", kills_operator=True)
+    cluster.advance_to("09:02")
+    assert crash.triggered
+    assert not cluster.claims()
+    cluster.restart()
+    cluster.run(5)
+    assert active_claims(cluster)
+
+
 def claim_node_and_provider_id(cluster):
     """Return the claim name, Node name and provider ID in the schedule's status."""
     status = cluster.scheduled_machine().status
@@ -809,6 +855,7 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
     claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
     cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(2)
+    assert active_claims(cluster)
     assert phase(cluster) == "Disabled"
     assert cluster.phase(claim) == "ready"
     cluster.apply_schedule(killSwitch=True)

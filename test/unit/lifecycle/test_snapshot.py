@@ -41,6 +41,12 @@ def rejection_reason(snapshot, operation, claim_uid, job):
     return blocked.message if blocked else ""
 
 
+def test_shutdown_is_not_due_while_startup_job_runs(make):
+    claim = make.claim(phase="booting", committed=True, deleting=True)
+    assert next_event(make.snapshot(claim).decision_input()) is Operation.SHUTDOWN_NODE
+    assert next_event(make.snapshot(claim, jobs=[make.job("startup")]).decision_input()) is None
+
+
 def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
     job = make.job("startup", suspended=True)
     snapshot = make.snapshot(make.claim(phase="booting", committed=True, attempt=1), jobs=[job])
@@ -183,6 +189,9 @@ def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
     )
     assert can_finalize_claim(
         make.snapshot(claim, node=make.node("False"), jobs=jobs, heartbeat=Heartbeat.STOPPED).decision_input()
+    )
+    assert not can_finalize_claim(
+        make.snapshot(claim, node=make.node("Unknown"), jobs=jobs, heartbeat=Heartbeat.UNKNOWN).decision_input()
     )
 
 
