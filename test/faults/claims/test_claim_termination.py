@@ -86,7 +86,7 @@ def test_claim_is_kept_if_machine_ignores_its_shutdown_and_its_node_status_is_un
     claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.run(5)
-    cluster.set_node_condition("Ready", "Unknown")
+    cluster.set_node_condition("Ready", "Unknown")  # Only the reason NodeStatusUnknown shows a missing heartbeat.
     cluster.run(0.5)
     assert cluster.power() == "up"
     assert cluster.phase(claim) != "gone"
