@@ -411,6 +411,8 @@ class ApiDenials:
         Another controller's denial stays until its retry time plus the maximum backoff. If that controller has not
         retried by then, the object is gone or the operation is over.
         """
+        if reconcile.denial_key == GLOBAL_KEY:
+            return  # The controllers that plan for all pools are throttled, so they skip writes that are still needed.
         self._end_streaks(reconcile)
         if reconcile.denial_key not in self._by_key:
             return
@@ -428,8 +430,6 @@ class ApiDenials:
 
     def _end_streaks(self, reconcile: _Reconcile) -> None:
         """Forget the failures of writes that the controller no longer makes."""
-        if reconcile.denial_key == GLOBAL_KEY:
-            return  # The controllers that plan for all pools are throttled, so they skip writes that are still needed.
         with self._lock:
             for (denial_key, request_key), streak in list(self._streaks.items()):
                 is_own = (denial_key, streak.controller) == (reconcile.denial_key, reconcile.controller)

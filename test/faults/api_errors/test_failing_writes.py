@@ -2,6 +2,7 @@
 
 import orjson
 import pytest
+from virtual.daemon_sets import DaemonSet
 from virtual.denials import RequestPattern
 from virtual.queries import is_off_and_idle, job_commands
 
@@ -89,3 +90,16 @@ def test_idle_claim_that_cannot_be_released(cluster):
     expect_backoff(cluster, RequestPattern("PATCH", ".*/nodeclaims/.+"), INTERNAL_ERROR)
     assert_reported(cluster, cluster.get(Group, "pool"))
     cluster.until("off", lambda: is_off_and_idle(cluster))
+
+
+@pytest.mark.exhaustive
+def test_rollout_that_cannot_be_recorded(cluster):
+    agent = DaemonSet(cluster)
+    cluster.apply_group(nodeObjects="Keep", wakeForRollouts=True)
+    cluster.add_machine(on=True, boot_seconds=5)
+    cluster.until("off", lambda: cluster.power() == "off", step=5)
+    cluster.run(90)
+    agent.set_image("v2")
+    expect_backoff(cluster, RequestPattern("PATCH", r".*/nodes/m"), INTERNAL_ERROR)
+    assert_reported(cluster, cluster.get(Group, "pool"))
+    cluster.until("the wake has ended", lambda: job_commands(cluster) == ["off", "on", "off"], within=300, step=5)

@@ -288,3 +288,15 @@ def test_failures_are_forgotten_if_the_write_succeeds_or_is_not_repeated(control
         denials.observe(PATCH if succeeds else LIST, None)
     fail_write(clock, denials, times=1, pause=pause)
     assert bool(denied_requests(denials)) is is_reported
+
+
+def test_denial_without_an_object_outlasts_a_throttled_reconcile_and_then_expires():
+    clock, denials = make_tracker()
+    with denials.tracking(GLOBAL_KEY, "idle"):
+        deny_requests(denials, PATCH)
+    clock.step(5)
+    with denials.tracking(GLOBAL_KEY, "idle"):
+        pass
+    assert "patch Node n" in denials.summary(GLOBAL_KEY)
+    clock.step(90)
+    assert denials.summary(GLOBAL_KEY) == ""
