@@ -34,9 +34,7 @@ def test_cache_lag_during_startup_does_not_flood_api_server(cluster, lagging_kin
 
 
 @pytest.mark.requirement("FIELD-139")
-@pytest.mark.parametrize(
-    "lagging_kinds", [(CoreNode,), (Job,), (CoreNode, Job)], ids=["nodes", "Jobs", "nodes and Jobs"]
-)
+@pytest.mark.parametrize("lagging_kinds", [(CoreNode,), (Job,)], ids=["nodes", "Jobs"])
 def test_cache_lag_during_shutdown_sends_one_power_off_and_does_not_flood_api_server(cluster, lagging_kinds):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

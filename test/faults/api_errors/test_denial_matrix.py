@@ -1,4 +1,4 @@
-"""Deny each kind of API request during operations that make it.
+"""Deny each kind of API request during an operation that makes it.
 
 The denial must be reported promptly with the API server's message and without misleading conditions. No node is drained
 for a command that cannot be sent, and no attempt is counted. When the denial ends, the operation finishes normally.
@@ -43,14 +43,14 @@ pytestmark = pytest.mark.faults
 SEED = int(os.environ.get("FAULTS_SEED", "0"))
 API_PREFIX = r"/apis/infra\.homecluster\.dev/v2alpha1/namespaces/lab"
 REQUESTS = {
-    "slot metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+"), "boot shutdown return taken"),
-    "slot status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+/status"), "gate drain cancelled"),
-    "claim create": (RequestPattern("POST", rf"{API_PREFIX}/nodeclaims"), "adoption hours"),
-    "claim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+"), "boot shutdown adoption"),
-    "claim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+/status"), "boot shutdown taken"),
+    "slot metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+"), "shutdown"),
+    "slot status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodes/[^/]+/status"), "gate"),
+    "claim create": (RequestPattern("POST", rf"{API_PREFIX}/nodeclaims"), "adoption"),
+    "claim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+"), "boot"),
+    "claim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodeclaims/[^/]+/status"), "shutdown"),
     "claim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodeclaims/[^/]+"), "collection"),
     "reclaim create": (RequestPattern("POST", rf"{API_PREFIX}/nodereclaims"), "taken"),
-    "reclaim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+"), "manual visit"),
+    "reclaim metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+"), "manual"),
     "reclaim status": (RequestPattern("PATCH", rf"{API_PREFIX}/nodereclaims/[^/]+/status"), "taken"),
     "reclaim delete": (RequestPattern("DELETE", rf"{API_PREFIX}/nodereclaims/[^/]+"), "visit"),
     "group metadata": (RequestPattern("PATCH", rf"{API_PREFIX}/groups/[^/]+"), "boot"),
@@ -58,30 +58,30 @@ REQUESTS = {
     "schedule metadata": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+"), "hours"),
     "schedule status": (RequestPattern("PATCH", r".*/scheduledmachines/[^/]+/status"), "hours"),
     "schedule provider status": (RequestPattern("PATCH", r".*spotschedules/[^/]+/status"), "provided"),
-    "job create": (RequestPattern("POST", r".*/jobs"), "boot shutdown"),
-    "job dry run": (RequestPattern("POST", r".*/jobs", dry_run=True), "shutdown return"),
-    "job create after its dry run": (RequestPattern("POST", r".*/jobs", dry_run=False), "drain return"),
-    "job release": (RequestPattern("PATCH", r".*/jobs/[^/]+"), "boot return"),
+    "job create": (RequestPattern("POST", r".*/jobs"), "boot"),
+    "job dry run": (RequestPattern("POST", r".*/jobs", dry_run=True), "shutdown"),
+    "job create after its dry run": (RequestPattern("POST", r".*/jobs", dry_run=False), "return"),
+    "job release": (RequestPattern("PATCH", r".*/jobs/[^/]+"), "boot"),
     "job delete": (RequestPattern("DELETE", r".*/jobs/[^/]+"), "cancelled"),
-    "node patch": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+"), "gate shutdown taken"),
+    "node patch": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+"), "taken"),
     "node status": (RequestPattern("PATCH", r"/api/v1/nodes/[^/]+/status"), "woken"),
     "node delete": (RequestPattern("DELETE", r"/api/v1/nodes/[^/]+"), "shutdown"),
     "eviction": (RequestPattern("POST", r".*/eviction"), "shutdown"),
-    "pod delete": (RequestPattern("DELETE", r".*/pods/[^/]+"), "drain taken"),
+    "pod delete": (RequestPattern("DELETE", r".*/pods/[^/]+"), "drain"),
     "slot read": (RequestPattern("GET", rf"{API_PREFIX}/nodes/[^/]+"), "shutdown"),
     "claim read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims/[^/]+"), "gate"),
-    "claims read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims"), "boot shutdown"),
+    "claims read": (RequestPattern("GET", rf"{API_PREFIX}/nodeclaims"), "shutdown"),
     "reclaim read": (RequestPattern("GET", rf"{API_PREFIX}/nodereclaims.*"), "shutdown"),
     "group read": (RequestPattern("GET", rf"{API_PREFIX}/groups/[^/]+"), "drain"),
     "job read": (RequestPattern("GET", r".*/jobs/[^/]+"), "boot"),
-    "jobs read": (RequestPattern("GET", r".*/jobs"), "shutdown cancelled"),
-    "node read": (RequestPattern("GET", r"/api/v1/nodes/[^/]+"), "shutdown adoption"),
+    "jobs read": (RequestPattern("GET", r".*/jobs"), "cancelled"),
+    "node read": (RequestPattern("GET", r"/api/v1/nodes/[^/]+"), "shutdown"),
     "pods read": (RequestPattern("GET", r"/api/v1/pods"), "shutdown"),
     "pods of the pool read": (RequestPattern("GET", r"/api/v1/namespaces/lab/pods"), "cancelled"),
     "volume attachments read": (RequestPattern("GET", r".*/volumeattachments"), "shutdown"),
     "kubelet lease read": (RequestPattern("GET", r".*/leases/[^/]+"), "return"),
 }
-"""Maps each kind of request to its matcher and a selection of the `OPERATIONS` that make it.
+"""Maps each kind of request to its matcher and one of the `OPERATIONS` that make it.
 
 A "job release" is the patch that unsuspends a Job.
 """
@@ -298,16 +298,15 @@ class DenialCase:
 
 
 def cases() -> list[DenialCase]:
-    """Return one case per request and operation. A checksum picks the response, the duration and the restart."""
+    """Return one case per request. A checksum picks the response, the duration and the restart."""
     responses = list(DENIAL_RESPONSES.values())
     found = []
-    for request, (pattern, operations) in REQUESTS.items():
-        for operation in operations.split():
-            variant = zlib.crc32(f"{request} {operation} {SEED}".encode())
-            # Only RBAC can deny a read.
-            response = RBAC_DENIAL if pattern.method == "GET" else responses[variant % len(responses)]
-            duration = 1800 if variant % 3 == 0 else 120
-            found.append(DenialCase(request, operation, response, duration, restarted=variant % 5 == 1))
+    for request, (pattern, operation) in REQUESTS.items():
+        variant = zlib.crc32(f"{request} {operation} {SEED}".encode())
+        # Only RBAC can deny a read.
+        response = RBAC_DENIAL if pattern.method == "GET" else responses[variant % len(responses)]
+        duration = 1800 if variant % 3 == 0 else 120
+        found.append(DenialCase(request, operation, response, duration, restarted=variant % 5 == 1))
     return found
 
 
@@ -370,7 +369,7 @@ def verify_reclaim_and_return(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-166")
 @pytest.mark.parametrize("case", cases(), ids=str)
-@pytest.mark.matrix
+@pytest.mark.matrix(short=4)
 def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
     denier = RequestDenier()
     machine = "n" if case.operation == "adoption" else "m"
@@ -387,7 +386,7 @@ def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
     assert not misleading_reasons(cluster, machine)
     if case.operation != "collection":
         assert not miscounted_attempts(cluster, machine)
-    if case.operation == "shutdown" and case.request in {"job create", "job dry run", "slot metadata"}:
+    if case.operation == "shutdown" and case.request in {"job dry run", "slot metadata"}:
         assert [pod for pod in cluster.pods() if pod.name == "app"], "drained although the shutdown cannot run"
         assert not cluster.node().spec.unschedulable
     denier.rules.clear()

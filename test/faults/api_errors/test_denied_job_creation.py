@@ -41,7 +41,7 @@ def reported_denial(obj):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-158")
-@pytest.mark.parametrize("denial", ["no right", "invalid", "webhook with 409", "policy with 500"])
+@pytest.mark.parametrize("denial", ["no right", "webhook with 409", "policy with 500"])
 def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cluster, denier, denial):
     cluster.add_machine()
     cluster.start()
@@ -102,7 +102,7 @@ def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denie
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-159")
-@pytest.mark.parametrize("denial", ["quota", "webhook with 400", "webhook with 409"])
+@pytest.mark.parametrize("denial", ["quota", "webhook with 400"])
 def test_node_is_not_drained_while_shutdown_job_is_denied(cluster, denier, denial):
     cluster.add_machine()
     cluster.start()

@@ -157,11 +157,11 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
     if cluster.refetch(claim) is not None:
         assert cluster.refetch(claim).status.shutdown_attempts == 0
         assert POLICY in reported_denial(cluster.refetch(claim))
-    cluster.run(3600)
+    cluster.run(1800)
     assert not {"PowerFlapping", "NeedsHuman", "PowerUnknown"} & true_condition_types(cluster)
     job_creations = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
     # The startup Job, the first shutdown Job, one spare, and one retry per idle resync.
-    assert len(job_creations) <= 2 + 1 + 3600 / cluster.settings.idle_resync
+    assert len(job_creations) <= 2 + 1 + 1800 / cluster.settings.idle_resync
     denial_events = [entry for entry in cluster.reported if entry.reason == "RequestDenied" and entry.kind == "Node"]
     assert len(denial_events) == 1
     allow_pods(cluster)

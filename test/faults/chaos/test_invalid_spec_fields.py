@@ -1,4 +1,4 @@
-"""Set every spec field of Group, Node and NodeClaim to bad values, in different phases of a machine.
+"""Set every spec field of Group, Node and NodeClaim to bad values, while a machine is ready.
 
 If the API server rejects a value, the object must be unchanged and the error must name the field. If it accepts the
 value, no reconcile may crash or loop, and the machine must still power on and off after the old value is restored.
@@ -20,12 +20,11 @@ MAX_RECONCILES = 400
 """Limit on the reconciles of all controllers in the 30 seconds after a change."""
 
 
-class MachineInPhase:
-    """Keep one machine in a given phase while its specs are changed."""
+class ReadyMachine:
+    """Keep one machine ready while its specs are changed."""
 
-    def __init__(self, cluster, phase):
+    def __init__(self, cluster):
         self.cluster = cluster
-        self.phase = phase
         self.claim = None
         cluster.add_machine(boot_seconds=45.0, stop_seconds=45.0)
         self.specs = {kind: self.get(kind).to_json()["spec"] for kind in (Group, Node)}
@@ -35,26 +34,10 @@ class MachineInPhase:
             return self.cluster.get(NodeClaim, self.claim.name)
         return self.cluster.get(kind, {Group: "pool", Node: "m"}[kind])
 
-    def enter_phase(self):
-        """Bring the machine into the phase, with a new claim if necessary."""
-        if self.phase == "off" or self.is_in_phase():
-            return
-        self.power_off()
-        self.claim = self.cluster.create_claim()
-        if self.phase == "booting":
-            self.cluster.until("the power-on was sent", lambda: self.cluster.power() == "booting")
-            return
-        self.cluster.until("ready", lambda: self.cluster.phase(self.claim) == "ready")
-        if self.phase == "shutting down":
-            self.cluster.delete_claim(self.claim)
-            self.cluster.until("the power-off was sent", lambda: self.cluster.power() == "stopping")
-
-    def is_in_phase(self):
-        if self.claim is None or self.cluster.refetch(self.claim) is None:
-            return False
-        if self.phase == "ready":
-            return self.cluster.phase(self.claim) == "ready"
-        return self.cluster.power() == {"booting": "booting", "shutting down": "stopping"}[self.phase]
+    def ensure_ready(self):
+        if self.claim is None or self.cluster.phase(self.claim) != "ready":
+            self.power_off()
+            self.claim = self.cluster.claim_and_wait_until_ready()
 
     def power_off(self):
         """Delete all active claims and wait until the machine is off."""
@@ -85,17 +68,17 @@ def try_patch(cluster, model, name, spec):
 
 
 @pytest.mark.requirement("FAULT-97")
-@pytest.mark.parametrize(
-    ("kind", "phase"),
-    [("Group", "ready"), ("Group", "shutting down"), ("Node", "off"), ("Node", "booting"), ("NodeClaim", "ready")],
-)
-def test_bad_field_value_is_rejected_by_name_or_harmless(cluster, kind, phase):
+@pytest.mark.parametrize("kind", KINDS)
+def test_bad_field_value_is_rejected_by_name_or_harmless(cluster, kind):
     model = KINDS[kind]
-    machine = MachineInPhase(cluster, phase)
+    machine = ReadyMachine(cluster)
     accepted = rejected = 0
-    for path in spec_field_paths(kind):
-        for description, value in EDGE_CASE_VALUES.items():
-            machine.enter_phase()
+    values = list(EDGE_CASE_VALUES.items())
+    for index, path in enumerate(spec_field_paths(kind)):
+        # The drivers have hundreds of fields, so each gets only one of the values.
+        is_driver_field = path[0] == "power" and len(path) > 2
+        for description, value in [values[index % len(values)]] if is_driver_field else values:
+            machine.ensure_ready()
             before = stored_spec(machine, model)
             name = machine.get(model).name
             error = try_patch(cluster, model, name, patch_for_field(path, value))

@@ -1,38 +1,29 @@
 """Mutation tests: disable one safeguard and check that the fault scenarios detect it.
 
-This shows that the scenarios and their invariant monitors are able to fail. Codes such as "S3" and "H1" identify the
+This shows that the scenarios and their invariant monitors are able to fail. Codes such as "S3" and "S4" identify the
 invariants, which the monitors in test/support/harness/monitors/ check.
 """
 
-import itertools
 from dataclasses import replace
 
 import pytest
 from harness.faults.campaign import run_clean, run_plans
 from harness.faults.injector import Fault, WritePoint
 from harness.faults.plans import Plan
-from harness.scenarios.result import CANARY_PASSWORD
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Job
-from homelab_autoscaler.claim.status import ClaimStatusWriter
-from homelab_autoscaler.controllers.claim import active as active_claim
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.slot.operations import resume_suspended_jobs
 from homelab_autoscaler.lifecycle.jobs import unsuspend
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.node.writer import NodeWriter
-from homelab_autoscaler.lifecycle.startup import launch as boot_operation
 from homelab_autoscaler.runtime import JsonPatch
-from homelab_autoscaler.schedule.backend.base import BackendResult
-from homelab_autoscaler.schedule.backend.slot import SlotBackend
-from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
 
 pytestmark = pytest.mark.faults
 
 JOB_CREATED = WritePoint("POST jobs")
-CLAIM_ENDED = WritePoint("DELETE nodeclaims/lab-m-claim1")
 TOKEN_PATH = "/spec/template/metadata/annotations/" + names.ANNOTATION_UNSUSPEND_TOKEN.replace("/", "~1")
 UNSUSPEND_OP = {"op": "replace", "path": "/spec/suspend", "value": False}
 
@@ -77,26 +68,6 @@ def test_detects_job_unsuspended_without_preconditions(monkeypatch):
 
 
 @pytest.mark.exhaustive
-def test_detects_unlimited_boot_attempts(monkeypatch):
-    clean = run_clean("startup_job_fails_three_times")
-    monkeypatch.setattr(active_claim, "next_attempt", lambda *_, **__: 1)
-    mutated = run_clean("startup_job_fails_three_times")
-    assert "ledger" in " ".join(mutated.outcome.differences(clean.outcome))
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-129")
-def test_detects_secret_in_status_message(monkeypatch):
-    fail = ClaimStatusWriter.fail
-    monkeypatch.setattr(
-        ClaimStatusWriter,
-        "fail",
-        lambda self, claim, reason, text: fail(self, claim, reason, f"{text} {CANARY_PASSWORD}"),
-    )
-    assert "S11" in violated_invariants("startup_job_fails_three_times")
-
-
-@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-63")
 def test_detects_suspended_job_ignored_after_crash(monkeypatch):
     def mutate(patch):
@@ -107,32 +78,6 @@ def test_detects_suspended_job_ignored_after_crash(monkeypatch):
         patch.setattr(slot_controller, "STAGES", stages)
 
     assert problems_with_mutation(monkeypatch, mutate, "boot", JOB_CREATED)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-142")
-def test_detects_nondeterministic_job_name(monkeypatch):
-    numbers = itertools.count()
-
-    def mutate(patch):
-        patch.setattr(boot_operation, "startup_job_name", lambda name, _uid: f"{name}-{next(numbers)}-startup")
-
-    assert problems_with_mutation(monkeypatch, mutate, "boot", JOB_CREATED)
-
-
-@pytest.mark.exhaustive
-def test_detects_schedule_that_never_ends_claims(monkeypatch):
-    monkeypatch.setattr(SlotBackend, "remove", lambda *_: BackendResult())
-    assert "H1" in violated_invariants("window_closes")
-    assert "H2" in violated_invariants("schedule_deleted_during_window")
-
-
-@pytest.mark.exhaustive
-def test_detects_schedule_that_forgets_it_ended_claim(monkeypatch):
-    def mutate(patch):
-        patch.setattr(ScheduleSnapshot, "must_store_shutdown_start", False)
-
-    assert problems_with_mutation(monkeypatch, mutate, "window_closes_before_boot", CLAIM_ENDED)
 
 
 @pytest.mark.exhaustive

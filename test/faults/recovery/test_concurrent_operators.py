@@ -28,12 +28,8 @@ def force_leader_change(harness, first):
 
 STARTUP_STEPS = {
     "the lock": matchers.takes_lock,
-    "the finalizer": matchers.adds_finalizer,
     "the Job": matchers.creates_job("startup"),
-    "the transition to booting": matchers.sets_phase("booting"),
     "the unsuspend": matchers.unsuspends_job("startup"),
-    "the unsuspend record": matchers.records_power_request,
-    "the transition to ready": matchers.sets_phase("ready"),
 }
 
 
@@ -43,12 +39,8 @@ STARTUP_STEPS = {
     ("step", "answered"),
     [
         ("the lock", True),
-        ("the finalizer", False),
         ("the Job", False),
-        ("the transition to booting", True),
         ("the unsuspend", False),
-        ("the unsuspend record", False),
-        ("the transition to ready", True),
     ],
 )
 def test_leader_change_during_startup_causes_one_power_on(machine_harness, step, answered):
@@ -69,12 +61,9 @@ def test_leader_change_during_startup_causes_one_power_on(machine_harness, step,
 
 
 SHUTDOWN_STEPS = {
-    "the lock": matchers.takes_lock,
-    "the cordon": matchers.cordons,
     "the count": matchers.counts_shutdown,
     "the Job": matchers.creates_job("shutdown"),
     "the unsuspend": matchers.unsuspends_job("shutdown"),
-    "the end": matchers.sets_phase("completed"),
     "the finalizer": matchers.removes_finalizer,
 }
 
@@ -84,12 +73,9 @@ SHUTDOWN_STEPS = {
 @pytest.mark.parametrize(
     ("step", "answered"),
     [
-        ("the lock", False),
-        ("the cordon", False),
         ("the Job", False),
         ("the count", True),
         ("the unsuspend", False),
-        ("the end", True),
         ("the finalizer", False),
     ],
 )

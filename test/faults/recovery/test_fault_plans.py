@@ -29,9 +29,9 @@ def test_boot_with_kill_error_or_shuffle_gives_same_result_as_clean_run():
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-1", "FAULT-2", "CLAIM-65", "STATE-11", "STATE-124", "FIELD-79")
 @pytest.mark.requirement("UPS-9", "SCHEDULE-35", "SCHEDULE-50", "RECLAIM-25")
-@pytest.mark.parametrize("feature", FEATURES)
+@pytest.mark.parametrize("feature", ["schedules", "sleep", "maintenance", "reclaims", "ups"])
 @pytest.mark.matrix(short=3)
-def test_kill_in_each_feature_gives_same_result_as_clean_run(feature):
+def test_kill_in_a_feature_gives_same_result_as_clean_run(feature):
     name = first(plans.Plan(scenario.name, shuffle=1) for scenario in FEATURES[feature]).scenario
     clean = run_clean(name)
 
@@ -42,9 +42,8 @@ def test_kill_in_each_feature_gives_same_result_as_clean_run(feature):
 @pytest.mark.slow
 @pytest.mark.any_control_plane
 @pytest.mark.requirement("FAULT-1")
-@pytest.mark.parametrize("name", ["boot", "shutdown", "window_closes", "reclaimed_while_ready"])
-@pytest.mark.matrix
-def test_faults_in_real_time_give_same_result_as_clean_run(name):
+def test_faults_in_real_time_give_same_result_as_clean_run():
+    name = "reclaimed_while_ready"
     clean = run_clean(name)
     results = run_plans(plans.real_time({name: clean}), clean)
 

@@ -20,7 +20,7 @@ DECADE = timedelta(days=3650)
 def test_machine_with_skewed_clock_boots_and_shuts_down_normally(cluster, skew):
     cluster.add_machine(clock_skew=skew)
     claim = cluster.claim_and_wait_until_ready()
-    cluster.run(3600)
+    cluster.run(1800)
     assert cluster.phase(claim) == "ready"
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")

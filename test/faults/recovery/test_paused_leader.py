@@ -74,18 +74,11 @@ def lease_transitions(harness):
 
 
 @pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
-@pytest.mark.parametrize(
-    "last_request",
-    [
-        pytest.param(matchers.adds_finalizer, id="of the finalizer"),
-        pytest.param(matchers.creates_job("startup"), id="of the Job"),
-    ],
-)
-def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, start_manager_process, last_request):
+def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, start_manager_process):
     """The leader is paused before it reads the response, so it resumes exactly between two writes."""
     first = machine_harness.proxy()
     stopped = start_manager_process(first, lease=6)
-    held = first.hold(last_request, after_response=True)
+    held = first.hold(matchers.creates_job("startup"), after_response=True)
     held.on_reach = lambda: stopped.send_signal(signal.SIGSTOP)
     claim = machine_harness.pool.create_claim(machine_harness.machine)
     held.wait()

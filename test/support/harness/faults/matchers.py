@@ -29,15 +29,12 @@ def _metadata(body: dict[str, Any], field: str) -> Any:
 
 
 takes_lock = _match_patch("slots", "", lambda body: _metadata(body, "annotations").get(names.ANNOTATION_LOCK))
-adds_finalizer = _match_patch("nodeclaims", "", lambda body: names.FINALIZER_MACHINE in _metadata(body, "finalizers"))
 removes_finalizer = _match_patch(
     "nodeclaims", "", lambda body: body.get("metadata", {}).get("finalizers", "absent") is None
 )
 sets_attempt = _match_patch("nodeclaims", "status", lambda body: "attempt" in body["status"])
-records_power_request = _match_patch("nodeclaims", "status", lambda body: "powerRequestedAt" in body["status"])
 counts_shutdown = _match_patch("nodeclaims", "status", lambda body: "shutdownAttempts" in body["status"])
 sets_last_claim = _match_patch("slots", "status", lambda body: "lastClaim" in body["status"])
-cordons = _match_patch("nodes", "", lambda body: body.get("spec", {}).get("unschedulable"))
 labels_node = _match_patch("nodes", "", lambda body: _metadata(body, "labels").get(names.LABEL_NODE))
 clears_deadline = _match_patch("nodeclaims", "", lambda body: "deadlineAt" in body.get("spec", {}))
 
