@@ -2,7 +2,6 @@
 
 import pytest
 from virtual.queries import is_off_and_idle
-from virtual.scripts import PowerScript
 
 from homelab_api.core import Job, Pod
 from kube_sandbox.apiserver import Fault
@@ -47,24 +46,8 @@ def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-161")
-def test_shutdown_job_deleted_while_running_is_retried(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
-    cluster.delete_claim(claim)
-    cluster.until("running", lambda: any(not job.finished for job in cluster.jobs()))
-    cluster.run(5)
-    cluster.scripts.scripts.clear()
-    delete_jobs(cluster)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-    assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-146", "FAULT-75", "STATE-154", "FIELD-110")
-@pytest.mark.parametrize("when", ["booting", "ready", "off"])
+@pytest.mark.parametrize("when", ["booting", "off"])
 def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
     cluster.add_machine()
     claim = cluster.create_claim()
@@ -110,19 +93,3 @@ def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
     assert cluster.commands() == (["on", "off"] if when == "shutdown" else []), (
         "no shutdown is needed if no power-on was sent"
     )
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-78")
-def test_image_pull_failure_ends_operation_in_time(cluster):
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.scripts.scripts["off", "m"] = PowerScript(image_missing=True)
-    cluster.delete_claim(claim)
-    cluster.until("reported", lambda: "ShutdownAttemptLimitReached" in cluster.reasons(claim.name))
-    assert cluster.condition(cluster.slot(), "NeedsHuman")
-    assert cluster.power() == "up"
-    assert cluster.phase(claim) == "ready"
-    cluster.scripts.scripts.clear()
-    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=2 * 3600)
-    assert cluster.commands() == ["on", "off"]

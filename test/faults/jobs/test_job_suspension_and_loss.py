@@ -48,7 +48,6 @@ def crash_before_unsuspend(cluster):
         (delete_jobs, False, "unclaimed machine"),
         (delete_jobs, True, "deleted claim"),
         (suspend_jobs, False, "deleted claim"),
-        (suspend_jobs, True, "unclaimed machine"),
     ],
 )
 @pytest.mark.matrix

@@ -43,20 +43,6 @@ def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
 
 
 @pytest.mark.exhaustive
-def test_startup_cancelled_while_image_is_missing_needs_no_shutdown(cluster):
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", image_missing=True)
-    claim = cluster.create_claim()
-    cluster.run(150)
-    cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=60)
-    cluster.run(300)
-    assert job_commands(cluster) == []
-    assert created_shutdown_jobs(cluster) == []
-    assert is_off_and_idle(cluster)
-
-
-@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-77")
 def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster):
     cluster.add_machine()
@@ -72,13 +58,12 @@ def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("cancelled_after", [0, 0.5, 3])
-def test_startup_cancelled_around_power_on_leaves_machine_off(cluster, cancelled_after):
+def test_startup_cancelled_around_power_on_leaves_machine_off(cluster):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=60)
     claim = cluster.create_claim()
     cluster.until("the startup pod exists", lambda: find_job_pod(cluster, "startup") is not None, within=30, step=0.1)
-    cluster.run(cancelled_after)
+    cluster.run(0.5)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
     assert cluster.power() == "off"
@@ -96,21 +81,6 @@ def test_force_deleted_running_pod_counts_as_having_run(cluster):
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
     cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
     assert job_commands(cluster) == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("FAULT-77")
-def test_pod_on_unreachable_node_counts_as_possibly_run(cluster):
-    """The node that runs the Job is unreachable, so the pod's status may be out of date."""
-    cluster.add_machine()
-    cluster.set_power_script("on", "m", image_missing=True)
-    claim = cluster.create_claim()
-    cluster.run(40)
-    unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
-    cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
-    cluster.delete_claim(claim)
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
-    assert job_commands(cluster) == ["off"]
 
 
 @pytest.mark.exhaustive

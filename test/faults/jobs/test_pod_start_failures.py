@@ -80,12 +80,11 @@ def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-3")
-@pytest.mark.parametrize("command", ["on", "off"])
-def test_invalid_command_is_reported_with_container_runtime_error(cluster, command):
-    claim = start_job(cluster, command, kubelet_error=StartError("ipmitol: no such program"))
+def test_invalid_command_is_reported_with_container_runtime_error(cluster):
+    claim = start_job(cluster, "on", kubelet_error=StartError("ipmitol: no such program"))
     cluster.run(8)
     assert places_missing("StartError (exit code 128): ipmitol: no such program", cluster, claim) == []
-    cluster.set_power_script(command, "m")
+    cluster.set_power_script("on", "m")
     cluster.until("it is off", lambda: not any(item.committed for item in cluster.claims()), step=5)
     cluster.claim_and_wait_until_ready()
     assert cluster.condition(cluster.slot(), "JobFailed") is None

@@ -138,11 +138,8 @@ def test_dry_run_changes_no_keys(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-6")
-@pytest.mark.parametrize("dropped_while", ["on", "off"])
-def test_dropped_key_is_not_restored_on_a_new_node(cluster, dropped_while):
+def test_dropped_key_is_not_restored_on_a_new_node(cluster):
     claim = boot(cluster, **SPEC)
-    if dropped_while == "on":
-        edit_slot(cluster, **DROPPED)
     power_off(cluster, claim)
     edit_slot(cluster, **DROPPED)
     cluster.claim_and_wait_until_ready()

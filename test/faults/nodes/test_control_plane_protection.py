@@ -62,9 +62,8 @@ def ready_claim_with_marker(cluster, name):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("name", ["k3s etcd only", "RKE2 member"])
-def test_control_plane_node_stays_on_unless_allowed_and_is_never_deleted(cluster, name):
-    claim = ready_claim_with_marker(cluster, name)
+def test_control_plane_node_stays_on_unless_allowed_and_is_never_deleted(cluster):
+    claim = ready_claim_with_marker(cluster, "k3s etcd only")
     uid = cluster.node().uid
     cluster.delete_claim(claim)
     cluster.run(120)

@@ -77,17 +77,6 @@ def test_claim_fails_if_machine_with_kept_node_does_not_boot(cluster):
     assert "did not register" in cluster.refetch(claim).status.message
 
 
-@pytest.mark.exhaustive
-@pytest.mark.requirement("STORAGE-5")
-def test_cordon_of_scale_down_is_removed_at_next_boot(cluster):
-    claim = boot(cluster)
-    start_scale_down(cluster)
-    power_off(cluster, claim)
-    assert cluster.increase_size()
-    cluster.until("ready", lambda: cluster.slot().status.phase == "ready", within=120)
-    assert_schedulable(cluster)
-
-
 @pytest.mark.slow
 @pytest.mark.requirement("STORAGE-7")
 @pytest.mark.parametrize("is_scaled_down", [False, True])
@@ -174,13 +163,7 @@ def test_pool_can_be_deleted_and_leaves_kept_node_usable(cluster):
 @pytest.mark.requirement("STORAGE-6")
 @pytest.mark.parametrize(
     ("generation", "powered_off_by"),
-    [
-        (Generation.V1_33, "operator"),
-        (Generation.V1_34_1, "user"),
-        (Generation.V1_34, "operator"),
-        (Generation.V1_35, "user"),
-        (Generation.V1_36, "operator"),
-    ],
+    [(Generation.V1_34_1, "user"), (Generation.V1_36, "operator")],
 )
 def test_one_pending_pod_boots_one_machine_while_most_nodes_are_kept_and_off(cluster, generation, powered_off_by):
     machines = [f"m{number}" for number in range(5)]

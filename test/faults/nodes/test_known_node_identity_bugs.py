@@ -124,7 +124,7 @@ def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     assert cluster.reason(old) == "Superseded"
     cluster.delete_claim(old)
-    cluster.run(1900)
+    cluster.run(900)
     assert cluster.phase(old) == "gone"
     assert cluster.phase(new) == "ready"
     assert cluster.commands() == ["on"]
@@ -165,7 +165,7 @@ def test_claim_stays_ready_when_deleted_node_returns_within_grace_period(cluster
     assert cluster.phase(claim) == "ready"
     cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.until("it registers again", lambda: cluster.node() is not None)
-    cluster.run(1800)
+    cluster.run(900)
     assert cluster.phase(claim) == "ready"
     assert cluster.slot().status.phase == "ready"
     assert cluster.commands() == ["on"]

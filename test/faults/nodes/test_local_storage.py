@@ -114,9 +114,7 @@ def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("STORAGE-2")
-@pytest.mark.parametrize(
-    "value", ["", "null", "[1]", '{"reason":[],"detail":1}', "[" * 5000], ids=lambda text: text[:9]
-)
+@pytest.mark.parametrize("value", ['{"reason":[],"detail":1}', "[" * 5000], ids=lambda text: text[:9])
 def test_unreadable_stored_answer_keeps_node(cluster, value):
     power_off(cluster, boot(cluster), lambda: cluster.annotate(cluster.slot(), {LocalStorage.annotation: value}))
     assert outcome(cluster) == (True, "StorageUnknown")

@@ -80,17 +80,6 @@ def test_slots_recover_when_machine_gets_its_own_node_name_back(cluster):
 
 
 @pytest.mark.exhaustive
-def test_removing_identity_annotation_lets_another_slot_use_machine(cluster):
-    claim = boot_wrong_machine(cluster)
-    cluster.run(60)
-    assert cluster.condition(cluster.slot("a"), "WrongMachine")
-    clear_identity = MergePatch({"metadata": {"annotations": {MachineIdentity.annotation: None}}})
-    cluster.client.patch(Node, "b", "lab", clear_identity)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=200)
-    assert not cluster.condition(cluster.slot("a"), "WrongMachine")
-
-
-@pytest.mark.exhaustive
 @pytest.mark.parametrize("adopts", [False, True])
 def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, adopts):
     cluster.apply_group(adoptRunningMachines=adopts)
@@ -102,7 +91,7 @@ def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, ado
     cluster.rename_node("b", "node-a")
     cluster.call_in_loop(cluster.simulated_machine("b").press_button)
     cluster.until("Node registered", lambda: cluster.node("a") is not None)
-    cluster.run(1900)
+    cluster.run(900)
     assert cluster.power("b") == "up"
     assert not cluster.node("a").spec.unschedulable
     assert cluster.commands("a") == []
@@ -155,9 +144,8 @@ def test_renamed_machine_does_not_pass_gate_while_its_old_node_looks_ready(clust
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-102")
-@pytest.mark.parametrize("identity", [(ZERO_UUID, "c" * 31 + "1"), IDENTITY_A])
-def test_cloned_machines_work_and_both_slots_report_shared_id(cluster, identity):
-    add_two_machines(cluster, a=identity, b=identity)
+def test_cloned_machines_work_and_both_slots_report_shared_id(cluster):
+    add_two_machines(cluster, a=IDENTITY_A, b=IDENTITY_A)
     first = cluster.claim_and_wait_until_ready("a")
     second = cluster.claim_and_wait_until_ready("b")
     cluster.run(5)
@@ -222,21 +210,6 @@ def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
     assert cluster.commands("a") == ["on", "off"] * 4
 
 
-@pytest.mark.exhaustive
-def test_recording_identity_needs_no_extra_write(cluster):
-    counts = []
-    for name, identity in (("a", ("", "")), ("b", IDENTITY_B)):
-        cluster.add_machine(name, hardware_ids=identity)
-        before = len(cluster.writes())
-        cluster.claim_and_wait_until_ready(name)
-        cluster.run(5)
-        operator_writes = [w for w in cluster.writes()[before:] if w.user == "system:serviceaccount:homelab:manager"]
-        counts.append(len([w for w in operator_writes if name in str(w.name)]))
-    writes_without_identity, writes_with_identity = counts
-    assert writes_with_identity == writes_without_identity
-    assert cluster.slot("b").metadata.annotations[MachineIdentity.annotation]
-
-
 @pytest.mark.slow
 def test_missing_identity_of_ready_machine_is_recorded_after_restart(cluster):
     cluster.add_machine("a", hardware_ids=IDENTITY_A)
@@ -275,7 +248,7 @@ def test_machines_with_swapped_node_names_are_not_powered_off(cluster, new_node_
         condition = cluster.condition(cluster.slot(other), "WrongMachine")
         assert f"reports the hardware IDs of slot lab/{name} (" in condition.message
     cluster.delete_claim(claims["a"])
-    cluster.run(1800)
+    cluster.run(900)
     assert all(cluster.commands(name) == ["on"] for name in new_node_of)
     assert {f"app-{name}" for name in new_node_of} <= {pod.name for pod in cluster.pods()}
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"

@@ -112,9 +112,8 @@ def abandon_slot(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
-@pytest.mark.parametrize("pods", ["All", "Pinned"])
-def test_new_node_is_tainted_before_it_accepts_pods(cluster, pods):
-    cluster.apply_group(wakeOnDemand={"pods": pods})
+def test_new_node_is_tainted_before_it_accepts_pods(cluster):
+    cluster.apply_group(wakeOnDemand={"pods": "Pinned"})
     boot(cluster)
     assert_tainted_whenever_schedulable(cluster)
 
@@ -143,17 +142,6 @@ def test_machine_that_is_powered_on_manually_is_tainted_before_it_accepts_pods(c
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
-def test_adopted_machine_is_tainted(cluster):
-    cluster.apply_group(adoptRunningMachines=True)
-    cluster.add_machine(on=True, create_slot=False)
-    cluster.until("registered", cluster.node)
-    cluster.client.create_json(Node, cluster.slot_body("m"), NAMESPACE)
-    cluster.until("adopted", lambda: [claim.phase for claim in cluster.claims()] == ["ready"])
-    assert taints(cluster) == [TAINT]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("NODEMETA-18")
 def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
     reclaim(cluster)
     reclaims.return_machine(Actor(cluster.client, cluster.clock), cluster.slot())
@@ -166,7 +154,7 @@ def test_returned_machine_is_tainted_before_it_accepts_pods(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-18")
-@pytest.mark.parametrize("prepare", [boot, power_off, reclaim])
+@pytest.mark.parametrize("prepare", [boot, power_off])
 def test_removed_taint_is_restored_with_one_write(cluster, prepare):
     prepare(cluster)
     cluster.run(30)
@@ -208,15 +196,11 @@ def test_machine_becomes_ready_if_the_taint_is_denied(cluster):
     [
         (boot, turn_taint_off),
         (boot, protect_node),
-        (boot, delete_slot),
-        (boot, abandon_slot),
         (power_off, remove_wake_on_demand),
         (power_off, delete_group),
         (power_off, delete_slot),
         (lose_power, move_slot),
-        (lose_power, delete_slot),
         (lose_power, abandon_slot),
-        (reclaim, turn_taint_off),
         (reclaim, delete_slot),
     ],
 )

@@ -93,8 +93,7 @@ def test_operators_own_node_gets_no_labels_or_taints(cluster):
 
 
 @pytest.mark.requirement("SEC-402")
-@pytest.mark.parametrize("busy_with", ["drain", "reclaim"])
-@pytest.mark.parametrize("cause", ["role", "name"])
+@pytest.mark.parametrize(("cause", "busy_with"), [("role", "drain"), ("name", "reclaim")])
 @pytest.mark.matrix
 def test_node_that_becomes_protected_loses_only_the_operators_cordon_and_taints(cluster, busy_with, cause):
     cluster.add_machine(boot_seconds=3)

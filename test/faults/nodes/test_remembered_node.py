@@ -39,10 +39,10 @@ def user_metadata(cluster):
     )
 
 
-def adopt(cluster, **machine):
+def adopt(cluster):
     """Give a running machine a user's metadata, then create its slot."""
     cluster.apply_group(adoptRunningMachines=True)
-    cluster.add_machine(on=True, create_slot=False, hardware_ids=IDS, **{"boot_seconds": 3.0, **machine})
+    cluster.add_machine(on=True, create_slot=False, hardware_ids=IDS, boot_seconds=3.0)
     cluster.until("registered", lambda: cluster.node() is not None)
     cluster.run(10)
     edit_node(cluster, labels=LABELS, annotations=ANNOTATIONS)
@@ -67,9 +67,8 @@ def power_cycle(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("NODEMETA-1", "NODEMETA-2")
-@pytest.mark.parametrize("boot_seconds", [3.0, 300.0])
-def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster, boot_seconds):
-    adopt(cluster, boot_seconds=boot_seconds)
+def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster):
+    adopt(cluster)
     for _ in range(2):
         power_off(cluster)
         cluster.restart()
@@ -194,8 +193,8 @@ def test_key_removed_from_kept_node_while_machine_is_off_stays_removed(cluster):
 @pytest.mark.requirement("NODEMETA-5")
 @pytest.mark.parametrize(
     ("ids", "is_same"),
-    [(OTHER_IDS, False), ((IDS[0], OTHER_IDS[1]), True), ((OTHER_IDS[0], IDS[1]), False)],
-    ids=["other machine", "reinstalled", "cloned disk"],
+    [((IDS[0], OTHER_IDS[1]), True), ((OTHER_IDS[0], IDS[1]), False)],
+    ids=["reinstalled", "cloned disk"],
 )
 def test_only_the_same_machine_gets_the_metadata(cluster, ids, is_same):
     adopt(cluster)

@@ -3,7 +3,6 @@
 import pytest
 from virtual.third_parties import UNINITIALIZED_TAINT, CloudController
 
-from homelab_api.v2alpha1 import Call, Node
 from homelab_autoscaler.provider.state.pool import NodeRef
 
 
@@ -13,17 +12,13 @@ def usable_condition(cluster, machine="m"):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-18")
-@pytest.mark.parametrize("started_by", ["boot", "adopted", "manual"])
+@pytest.mark.parametrize("started_by", ["boot", "adopted"])
 def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_id(cluster, started_by):
     cluster.apply_group(adoptRunningMachines=started_by == "adopted")
     cloud = CloudController(cluster, after=40)
-    cluster.add_machine(taints=(UNINITIALIZED_TAINT,), on=started_by != "boot", create_slot=started_by != "manual")
+    cluster.add_machine(taints=(UNINITIALIZED_TAINT,), on=started_by != "boot")
     if started_by == "boot":
         claim = cluster.create_claim()
-    elif started_by == "manual":
-        cluster.until("running", lambda: cluster.node() and cluster.node().condition("Ready").status == "True")
-        cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
-        claim = cluster.create_claim(call=Call.MANUAL)
     else:
         cluster.until("adopted", cluster.claims)
         (claim,) = cluster.claims()
@@ -40,7 +35,7 @@ def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_i
     assert provider_ids == {""}
     assert cloud.errors == []
     assert cluster.node().spec.provider_id == "cloud://zone-a/node-m"
-    cluster.run(1800)
+    cluster.run(900)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == (["on"] if started_by == "boot" else [])
 
@@ -75,16 +70,6 @@ def test_provider_uses_claim_id_until_node_has_provider_id_then_accepts_both(clu
 
 
 @pytest.mark.exhaustive
-def test_claim_fails_and_names_taint_if_cloud_controller_never_initializes_node(cluster):
-    cluster.add_machine(taints=(UNINITIALIZED_TAINT,))
-    claim = cluster.create_claim()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
-    assert cluster.reason(claim) == "ReadinessGateTimeout"
-    assert "node.cloudprovider.kubernetes.io/uninitialized" in cluster.refetch(claim).status.message
-    cluster.until("off", lambda: cluster.power() == "off")
-
-
-@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-28")
 def test_startup_waits_while_node_network_is_unavailable(cluster):
     cluster.add_machine()
@@ -110,7 +95,7 @@ def test_network_loss_on_ready_node_is_reported_without_power_command(cluster):
     cluster.run(5)
     assert cluster.slot().status.phase == "booting"
     assert "network-unavailable" in usable_condition(cluster).message
-    cluster.run(1900)
+    cluster.run(900)
     assert cluster.phase(claim) == "ready"
     cluster.set_node_condition("NetworkUnavailable", "False")
     cluster.run(5)

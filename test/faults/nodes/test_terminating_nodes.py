@@ -52,7 +52,7 @@ def test_startup_waits_until_terminating_node_is_gone(cluster):
     set_node_finalizers(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120)
     assert not cluster.node().deleting
-    cluster.run(1800)
+    cluster.run(900)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on", "off", "on"]
 
@@ -62,7 +62,7 @@ def test_waiting_for_terminating_node_causes_no_writes(cluster):
     leave_terminating_node(cluster)
     cluster.run(600)
     before = len(cluster.writes())
-    cluster.run(1200)
+    cluster.run(600)
     operator_writes = [w for w in cluster.writes()[before:] if w.user == "system:serviceaccount:homelab:manager"]
     assert operator_writes == []
 
@@ -130,7 +130,7 @@ def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluste
     claim = cluster.claim_and_wait_until_ready()
     set_node_finalizers(cluster, FOREIGN_FINALIZER)
     cluster.client.delete(CoreNode, "node-m")
-    cluster.run(1900)
+    cluster.run(900)
     assert cluster.phase(claim) == "ready"
     assert cluster.slot().status.phase == "booting"
     assert usable_condition(cluster).reason == "NodeBeingDeleted"

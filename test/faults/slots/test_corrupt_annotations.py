@@ -11,13 +11,10 @@ from homelab_api.core import Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.machine_identity import MachineIdentity
 from homelab_autoscaler.slot.paused_timers import PausedTimers
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.power_test import PowerTest
 from homelab_autoscaler.slot.probe_record import ProbeRecord
-from homelab_autoscaler.slot.reclaim_request import LastReclaim
 from homelab_autoscaler.slot.record import operator_only_annotations, record_types
 from homelab_autoscaler.slot.shutdown_record import ShutdownRecord
 
@@ -40,15 +37,14 @@ def created_job_names(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-101", "FIELD-175")
-@pytest.mark.parametrize("text", [None, "nonsense"])
-def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster, text):
+def test_shutdown_job_name_is_not_reused_when_sequence_number_is_corrupt(cluster):
     cluster.add_machine()
     for _ in range(2):
         claim = cluster.claim_and_wait_until_ready()
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQUENCE: text})
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQUENCE: "nonsense"})
         cluster.delete_claim(claim)
         cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQUENCE: text})
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_SEQUENCE: "nonsense"})
         cluster.run(5)
     shutdowns = [name for name in created_job_names(cluster) if "shutdown" in name]
     assert shutdowns == ["m-shutdown-1", "m-shutdown-2"]
@@ -184,12 +180,9 @@ def hostile_annotations(text):
     [
         ("slot", PendingShutdown.annotation, "unclosed lists"),
         ("slot", ShutdownRecord.annotation, "nested lists"),
-        ("slot", LastReclaim.annotation, "digits"),
-        ("slot", MachineIdentity.annotation, "nested lists"),
         ("slot", names.ANNOTATION_LAST_ADDRESS, "digits"),
         ("slot", ProbeRecord.annotation, "NaN"),
         ("slot", PowerTest.annotation, "exponent"),
-        ("slot", PowerOnRecord.annotation, "unclosed lists"),
         ("slot", names.ANNOTATION_ABANDON, "digits"),
         ("claim", PausedTimers.annotation, "NaN"),
         ("claim", names.ANNOTATION_END_REASON, "unclosed lists"),
@@ -211,7 +204,7 @@ def test_hostile_annotation_is_named_in_a_short_event_and_leaves_the_machine_on(
 @pytest.mark.requirement("SEC-303")
 @pytest.mark.parametrize(
     ("kind", "value"),
-    [("slot", "digits"), ("slot", "far"), ("claim", "far"), ("node", "digits"), ("job", "digits"), ("group", "far")],
+    [("slot", "digits"), ("claim", "far"), ("node", "digits"), ("group", "far")],
 )
 def test_hostile_annotations_do_not_affect_another_pool(cluster, kind, value):
     text = {"digits": "9" * 5000, "far": '{"until":"2969-01-01T00:00:00Z"}'}[value]

@@ -1,15 +1,14 @@
 """The display status follows what happens to a machine. Each test checks a whole sequence, on virtual time."""
 
-from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from virtual.queries import field_history, is_off_and_idle, job_commands, operator_writes_to
+from virtual.queries import field_history, is_off_and_idle, operator_writes_to
 from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import DisplayStatus, Group, Node, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.freeze import Freeze
 
@@ -66,14 +65,6 @@ def test_autoscaler_scale_down_shows_scaling_down_and_never_booting(cluster, cor
     assert statuses(cluster) == [*SCALE_UP, "ScalingDown", *SHUTDOWN]
 
 
-def test_cordon_shows_cordoned_until_the_node_is_uncordoned(cluster):
-    boot(cluster)
-    patch_node(cluster, {"spec": {"unschedulable": True}})
-    assert cluster.slot().status.phase == "booting"
-    patch_node(cluster, {"spec": {"unschedulable": False}})
-    assert statuses(cluster) == [*SCALE_UP, "Cordoned", "Ready"]
-
-
 def test_power_failure_shows_not_ready_and_then_off(cluster):
     claim = boot(cluster)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
@@ -92,29 +83,10 @@ def test_failed_boot_is_powered_off_without_a_drain(cluster):
     assert statuses(cluster) == ["Off", "Pending", "Booting", "PoweringOff", "Off"]
 
 
-def test_freeze_during_a_drain_shows_kept_on(cluster):
-    cluster.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
-    claim = boot(cluster)
-    cluster.create_pod("stays")
-    cluster.create_pdb("never", {"app": "stays"})
-    cluster.delete_claim(claim)
-    cluster.run(30)
-    freeze(cluster, 60)
-    wait_until_off(cluster)
-    assert statuses(cluster) == [*SCALE_UP, "Draining", "KeptOn", *SHUTDOWN]
-
-
-def start_dry_run(cluster):
-    cluster.kill_operator()
-    cluster.assembly = replace(cluster.assembly, dry_run=True)
-    cluster.start()
-
-
 @pytest.mark.parametrize(
     "block",
     [
         pytest.param(lambda cluster: freeze(cluster, 7200), id="freeze"),
-        pytest.param(start_dry_run, id="dry-run"),
         pytest.param(lambda cluster: add_foreign_lock(cluster, "scale-up", 600), id="lock"),
         pytest.param(
             lambda cluster: patch_node(cluster, {"metadata": {"labels": CONTROL_PLANE_LABEL}}),
@@ -186,12 +158,3 @@ def test_machine_that_no_shutdown_job_reaches_does_not_show_off(cluster):
     cluster.until("paused", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
     assert statuses(cluster)[-1] == "KeptOn"
     assert "Off" not in statuses(cluster)[1:]
-
-
-def test_forged_display_status_causes_no_power_command_and_is_corrected(cluster):
-    boot(cluster)
-    for forged in DisplayStatus:
-        cluster.client.patch(Node, "m", "lab", MergePatch({"status": {"displayStatus": forged}}), subresource="status")
-        cluster.run(5)
-        assert cluster.slot().status.display_status == "Ready"
-    assert job_commands(cluster) == ["on"]

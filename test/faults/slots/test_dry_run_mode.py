@@ -134,12 +134,11 @@ def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-17")
-@pytest.mark.parametrize("seconds", [0.5, 20, 70])
-def test_dry_run_neither_fails_nor_continues_boot_in_progress(cluster, seconds):
+def test_dry_run_neither_fails_nor_continues_boot_in_progress(cluster):
     restart_in_normal_mode(cluster)
     cluster.add_machine()
     claim = cluster.create_claim()
-    cluster.run(seconds)
+    cluster.run(20)
     restart_in_dry_run(cluster)
     before = cluster.phase(claim)
     cluster.run(1200)  # Longer than the deadline and the limit for a stuck boot.

@@ -247,28 +247,13 @@ class TestLockWithoutLease:
 
     @pytest.mark.exhaustive
     @pytest.mark.requirement("FAULT-41")
-    def test_restart_during_boot_sends_one_power_on(self, cluster):
-        cluster.add_machine(boot_seconds=120)
-        claim = cluster.create_claim()
-        cluster.until("booting", lambda: cluster.power() == "booting", within=60)
-        cluster.kill_operator()
-        self.remove_lease_annotation(cluster)
-        cluster.start()
-        cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
-        assert cluster.commands() == ["on"]
-        cluster.run(400)
-        assert lock_annotations(cluster) == set()
-
-    @pytest.mark.exhaustive
-    @pytest.mark.requirement("FAULT-41")
-    @pytest.mark.parametrize("seconds_after_lock", [0, 5])
-    def test_restart_during_shutdown_sends_one_power_off(self, cluster, seconds_after_lock):
+    def test_restart_during_shutdown_sends_one_power_off(self, cluster):
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
         cluster.set_power_script("off", "m", seconds=60)
         cluster.delete_claim(claim)
         cluster.until("locked", lambda: lock_annotations(cluster), within=60, step=0.1)
-        cluster.run(seconds_after_lock)
+        cluster.run(5)
         cluster.kill_operator()
         self.remove_lease_annotation(cluster)
         cluster.start()

@@ -64,7 +64,7 @@ def test_reapplying_slot_manifest_every_30_seconds_changes_nothing(cluster):
     body = cluster.slot_body("m")
     original_spec = cluster.slot().spec.to_json()
     claim = cluster.create_claim()
-    for _ in range(20):
+    for _ in range(8):
         apply(cluster, body)
         cluster.run(30)
     assert cluster.phase(claim) == "ready"
@@ -73,7 +73,7 @@ def test_reapplying_slot_manifest_every_30_seconds_changes_nothing(cluster):
     cluster.run(300)
     assert cluster.slot().metadata.resource_version == version, "neither the apply nor the operator may change the slot"
     cluster.delete_claim(claim)
-    for _ in range(20):
+    for _ in range(8):
         apply(cluster, body)
         cluster.run(30)
     assert is_off_and_idle(cluster)

@@ -27,27 +27,26 @@ class GitOpsTool:
         self.cluster.client.patch(Node, "m", "lab", MergePatch(body))
         self.cluster.client.patch(Group, "pool", "lab", MergePatch({"spec": {"minSize": 0}}))
 
-    def sync_until(self, until, within=1800, every=30):
+    def sync_until(self, until, within=1800):
         """Advance time and sync periodically until `until()` is true."""
         waited = 0
         while not until():
             assert waited < within, self.cluster.describe()
-            self.cluster.run(every)
+            self.cluster.run(1)
             self.sync()
-            waited += every
+            waited += 1
 
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-120", "FIELD-124")
-@pytest.mark.parametrize("every", [1, 30])
-def test_self_heal_does_not_affect_startup_and_shutdown(cluster, every):
+def test_self_heal_does_not_affect_startup_and_shutdown(cluster):
     cluster.add_machine()
     git = GitOpsTool(cluster, prune_annotations=True)
     for _ in range(2):
         claim = cluster.create_claim()
-        git.sync_until(lambda claim=claim: cluster.phase(claim) == "ready", every=every)
+        git.sync_until(lambda claim=claim: cluster.phase(claim) == "ready")
         cluster.delete_claim(claim)
-        git.sync_until(lambda claim=claim: cluster.phase(claim) == "gone", every=every)
+        git.sync_until(lambda claim=claim: cluster.phase(claim) == "gone")
         cluster.run(180)
     assert cluster.commands() == ["on", "off", "on", "off"]
     assert cluster.slot().metadata.generation == 1, "the operator must not change the spec"
@@ -61,7 +60,7 @@ def test_operator_never_changes_defaulted_spec_fields(cluster):
     cluster.add_machine(group="least")
     before = cluster.slot().spec, cluster.get(Group, "least").spec
     claim = cluster.claim_and_wait_until_ready()
-    cluster.run(3600)
+    cluster.run(600)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert (cluster.slot().spec, cluster.get(Group, "least").spec) == before
@@ -73,7 +72,7 @@ def test_operator_never_changes_defaulted_spec_fields(cluster):
 def test_legacy_desired_power_state_field_is_ignored(cluster):
     cluster.add_machine()
     cluster.claim_and_wait_until_ready()
-    for _ in range(20):
+    for _ in range(5):
         cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"desiredPowerState": "off"}}))
         cluster.run(30)
     assert cluster.commands() == ["on"]

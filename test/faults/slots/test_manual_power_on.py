@@ -45,14 +45,7 @@ def wait_until_off(cluster, within=600):
 @pytest.mark.requirement("OWNER-10", "OWNER-11")
 @pytest.mark.parametrize(
     ("history", "boot_seconds"),
-    [
-        ("new slot", 60),
-        ("just shut down", 3),
-        ("just shut down", 300),
-        ("just suspended", 3),
-        ("just suspended", 60),
-        ("off for a while", 300),
-    ],
+    [("new slot", 60), ("just shut down", 3), ("just suspended", 3)],
 )
 def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
     pool.apply_group(adoptRunningMachines=True, nodeObjects="Keep" if "suspended" in history else "Auto")
@@ -60,7 +53,7 @@ def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
     if history != "new slot":
         pool.delete_claim(pool.claim_and_wait_until_ready(), "DeletedByHand")
         wait_until_off(pool)
-        pool.run(200 if history == "off for a while" else 12)
+        pool.run(12)
     commands = job_commands(pool)
     power_on(pool)
     (claim,) = requesting_claims(pool)

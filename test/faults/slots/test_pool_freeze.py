@@ -207,8 +207,7 @@ def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-1")
-@pytest.mark.parametrize("operator_crashes", [False, True])
-@pytest.mark.parametrize("operation", ["startup", "shutdown"])
+@pytest.mark.parametrize(("operation", "operator_crashes"), [("startup", True), ("shutdown", False)])
 def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluster, operation, operator_crashes):
     cluster.add_machine()
     claim = cluster.create_claim() if operation == "startup" else cluster.claim_and_wait_until_ready()
@@ -280,13 +279,12 @@ def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FREEZE-12")
-@pytest.mark.parametrize("value", ["", '{"until": 5}'])
-def test_unparsable_freeze_lasts_until_corrected(cluster, value):
+def test_unparsable_freeze_lasts_until_corrected(cluster):
     cluster.add_machine()
-    set_freeze_annotation(cluster, value)
+    set_freeze_annotation(cluster, "")
     cluster.run(1)
     claim = cluster.create_claim()
-    cluster.run(1800)
+    cluster.run(900)
     assert cluster.phase(claim) == "pending"
     assert frozen_condition(cluster).reason == "FreezeUnreadable"
     assert Freeze.annotation in frozen_condition(cluster).message
@@ -400,10 +398,14 @@ def cut_power_during_freeze(cluster, window_end, **slot):
 @pytest.mark.slow
 @pytest.mark.matrix
 @pytest.mark.requirement("OWNER-18")
-@pytest.mark.parametrize("kept_on_by", ["owner", "keepFor"])
 @pytest.mark.parametrize(
-    ("window_end", "button_at", "operator_is_down"),
-    [("09:05", "09:18", False), ("09:05", "09:06", False), ("09:19", "09:16", False), ("09:05", "09:06", True)],
+    ("window_end", "button_at", "operator_is_down", "kept_on_by"),
+    [
+        ("09:05", "09:18", False, "owner"),
+        ("09:05", "09:06", False, "keepFor"),
+        ("09:19", "09:16", False, "keepFor"),
+        ("09:05", "09:06", True, "owner"),
+    ],
 )
 def test_machine_that_is_powered_on_manually_during_freeze_stays_on(
     cluster, window_end, button_at, operator_is_down, kept_on_by

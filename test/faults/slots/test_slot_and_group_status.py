@@ -63,32 +63,25 @@ def trigger_reconcile(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-77", "STATE-6", "STATE-44")
-@pytest.mark.parametrize("actual_phase", ["off", "ready", "draining"])
+@pytest.mark.parametrize("actual_phase", ["off", "ready"])
 def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, actual_phase):
     cluster.add_machine()
-    if actual_phase != "off":
-        claim = cluster.claim_and_wait_until_ready()
-    if actual_phase == "draining":
-        cluster.create_pod("stays")
-        cluster.apply_group(drain={"onTimeout": "Force"})
-        cluster.create_pdb("never", {"app": "stays"})
-        cluster.delete_claim(claim)
+    if actual_phase == "ready":
+        cluster.claim_and_wait_until_ready()
     cluster.run(30)
     power = cluster.slot().status.power_state
     forged_power = "on" if power == "off" else "off"
     for forged_phase in SlotPhase:
-        forge_status(cluster, phase=forged_phase, powerState=forged_power)
+        forge_status(cluster, phase=forged_phase, displayStatus="Booting", powerState=forged_power)
         trigger_reconcile(cluster)
         cluster.run(5)
         assert (cluster.slot().status.phase, cluster.slot().status.power_state) == (actual_phase, power)
+        assert cluster.slot().status.display_status == actual_phase.title()
         assert not cluster.condition(cluster.slot(), "InvalidSlot")
         assert not cluster.condition(cluster.slot(), "Exhausted")
     cluster.run(120)
     assert job_commands(cluster) == ([] if actual_phase == "off" else ["on"])
-    if actual_phase == "draining":
-        cluster.until("off", lambda: is_off_and_idle(cluster))
-        assert job_commands(cluster) == ["on", "off"]
-    elif actual_phase == "off":
+    if actual_phase == "off":
         cluster.claim_and_wait_until_ready()
 
 

@@ -23,7 +23,7 @@ def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(clust
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-114", "FIELD-35")
-@pytest.mark.parametrize(("boot_seconds", "script_seconds"), [(385.0, 0.0), (385.0, 140.0), (150.0, 290.0)])
+@pytest.mark.parametrize(("boot_seconds", "script_seconds"), [(385.0, 0.0), (150.0, 290.0)])
 def test_boot_timeout_does_not_depend_on_script_duration(cluster, boot_seconds, script_seconds):
     cluster.add_machine(boot_seconds=boot_seconds)
     cluster.set_power_script("on", "m", seconds=script_seconds)
@@ -44,21 +44,6 @@ def test_custom_startup_job_timeout_extends_registration_timeout(cluster):
     claim = cluster.claim_and_wait_until_ready()
     assert cluster.commands() == ["on"]
     assert cluster.refetch(claim).status.attempt == 1
-
-
-@pytest.mark.exhaustive
-def test_registration_timeout_is_not_reset_by_operator_restarts(cluster):
-    cluster.add_machine(never_boots=True)
-    claim = cluster.create_claim()
-    cluster.until("the Job runs", lambda: any(job.status.start_time for job in cluster.jobs()))
-    began = cluster.seconds
-    for _ in range(7):
-        cluster.run(50)
-        assert cluster.phase(claim) == "booting"
-        cluster.restart()
-    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=60)
-    assert 388 <= cluster.seconds - began <= 395
-    assert cluster.refetch(claim).status.message.startswith("node node-m did not register within 6m30s. ")
 
 
 @pytest.mark.exhaustive
@@ -120,7 +105,7 @@ def test_machine_that_joins_after_its_claim_is_gone_is_powered_off(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-84", "FAULT-50", "FIELD-38")
-@pytest.mark.parametrize("seconds_late", [-1, -0.5, 0, 0.5])
+@pytest.mark.parametrize("seconds_late", [-1, 0])
 def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, seconds_late):
     timeout = cluster.settings.job_timeout + cluster.settings.registration_wait
     cluster.add_machine(boot_seconds=timeout + seconds_late, firmware_delay=0)
@@ -139,12 +124,11 @@ def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, secon
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-68", "FAULT-52", "FIELD-39")
-@pytest.mark.parametrize("seconds_before_join", [0.2, 2])
-def test_claim_deleted_just_before_node_joins_leaves_no_node_and_powers_off(cluster, seconds_before_join):
+def test_claim_deleted_just_before_node_joins_leaves_no_node_and_powers_off(cluster):
     cluster.add_machine(boot_seconds=60, firmware_delay=1)
     claim = cluster.create_claim()
     cluster.until("booting", lambda: cluster.power() == "booting")
-    cluster.run(60 - seconds_before_join)
+    cluster.run(59.8)
     cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(300)

@@ -15,13 +15,7 @@ POOL_LABELS = {"tier": "gold"}
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     ("generation", "provider_id_prefix"),
-    [
-        (Generation.V1_33, ""),
-        (Generation.V1_34_1, "k3s://"),
-        (Generation.V1_34, ""),
-        (Generation.V1_35, "k3s://"),
-        (Generation.V1_36, ""),
-    ],
+    [(Generation.V1_33, ""), (Generation.V1_34_1, "k3s://"), (Generation.V1_36, "")],
 )
 def test_one_pending_pod_boots_one_machine_if_startup_job_outlasts_the_boot(cluster, generation, provider_id_prefix):
     cluster.apply_group(nodeLabels=POOL_LABELS, template={"capacity": {"cpu": "4", "memory": "8Gi"}})

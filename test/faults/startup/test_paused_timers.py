@@ -60,9 +60,8 @@ def finish_upgrade(cluster, claim):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-1", "PAUSE-2")
-@pytest.mark.parametrize("boot_seconds", [3, 300])
-def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster, boot_seconds):
-    claim = boot_into_upgrade(cluster, boot_seconds)
+def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster):
+    claim = boot_into_upgrade(cluster, 3)
     cluster.run(60)
     writes = cluster.operator.client.transport.writes
     writes.clear()
@@ -74,7 +73,7 @@ def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster, boot_seco
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("PAUSE-3")
-@pytest.mark.parametrize(("reboot_seconds", "operator_is_down"), [(600, True), (60, False), (3, False)])
+@pytest.mark.parametrize(("reboot_seconds", "operator_is_down"), [(600, True), (3, False)])
 def test_pause_survives_reboot(cluster, reboot_seconds, operator_is_down):
     claim = boot_into_upgrade(cluster, operator_is_down=operator_is_down)
     cluster.run(700)

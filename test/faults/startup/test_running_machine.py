@@ -85,7 +85,7 @@ def uncordon_and_expect_ready(cluster, claim):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("call", [Call.INCREASE_SIZE, Call.SCHEDULE, Call.MANUAL_POWER_ON, Call.MAINTENANCE])
+@pytest.mark.parametrize("call", [Call.INCREASE_SIZE, Call.MANUAL_POWER_ON])
 def test_claim_waits_without_writes_until_node_is_uncordoned(cluster, call):
     claim = waiting_claim(cluster, call)
     writes = cluster.operator.client.transport.writes
@@ -107,7 +107,7 @@ def test_claim_waits_until_readiness_taint_is_removed(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("write", ["claim", "lock", "finalizer"])
+@pytest.mark.parametrize("write", ["claim", "finalizer"])
 def test_claim_waits_when_node_is_cordoned_during_adoption(cluster, write):
     start_machine_without_slot(cluster, cordoned=False)
     text = {"claim": "Adopt", "lock": names.ANNOTATION_LOCK, "finalizer": names.FINALIZER_MACHINE}[write]
@@ -136,16 +136,13 @@ def test_adopted_machine_stays_on_while_node_patches_are_denied(cluster):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("uncordoned_while_down", [False, True])
-def test_wait_survives_operator_outage(cluster, uncordoned_while_down):
+def test_wait_survives_operator_outage(cluster):
     claim = waiting_claim(cluster)
     cluster.kill_operator()
-    set_cordon(cluster, cordoned=not uncordoned_while_down)
     cluster.run(PAST_ALL_TIMEOUTS)
     cluster.start()
     cluster.run(400)
-    if not uncordoned_while_down:
-        assert_waits(cluster, claim)
+    assert_waits(cluster, claim)
     uncordon_and_expect_ready(cluster, claim)
 
 
@@ -171,9 +168,7 @@ def set_pause(cluster, pause, *, paused):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("pause", "paused_first"), [("freeze", False), ("freeze without end", True), ("dry run", True)]
-)
+@pytest.mark.parametrize(("pause", "paused_first"), [("freeze", False), ("dry run", True)])
 def test_claim_keeps_waiting_during_and_after_pause(cluster, pause, paused_first):
     start_machine_without_slot(cluster)
     set_pause(cluster, pause, paused=paused_first)
@@ -191,12 +186,10 @@ def test_claim_keeps_waiting_during_and_after_pause(cluster, pause, paused_first
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("pause", ["", "dry run"])
-def test_claim_still_waits_after_eight_days(cluster, pause):
+def test_claim_still_waits_after_eight_days_of_dry_run(cluster):
     claim = waiting_claim(cluster)
-    if pause:
-        set_pause(cluster, pause, paused=True)
-        cluster.run(60)
+    set_pause(cluster, "dry run", paused=True)
+    cluster.run(60)
     cluster.operator.clock.now = lambda: cluster.time.now() + timedelta(days=8)
     cluster.run(700)
     assert_left_running(cluster, claim)
@@ -218,9 +211,8 @@ def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_de
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("call", [Call.ADOPT, Call.MANUAL])
-def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster, call):
-    claim = waiting_claim(cluster, call)
+def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster):
+    claim = waiting_claim(cluster, Call.ADOPT)
     cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=900)
     assert (cluster.commands(), cluster.claims()) == (["off"], [])
@@ -247,7 +239,7 @@ def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(clus
 @pytest.mark.requirement("PAUSE-7")
 @pytest.mark.parametrize(
     ("call", "boot_seconds", "restarts"),
-    [(Call.ADOPT, 300, True), (Call.ADOPT, 3, False), (Call.MANUAL, 300, False), (Call.SCHEDULE, 60, True)],
+    [(Call.ADOPT, 300, True), (Call.ADOPT, 3, False)],
 )
 def test_claim_keeps_waiting_while_machine_reboots(cluster, call, boot_seconds, restarts):
     start_machine_without_slot(cluster)

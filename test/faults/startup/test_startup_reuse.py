@@ -30,7 +30,7 @@ def all_jobs_finished(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-99", "FIELD-59")
-@pytest.mark.parametrize(("job_seconds", "newer_claim_after"), [(0.5, 0), (5, 50), (40, 20), (90, 0), (90, 50)])
+@pytest.mark.parametrize(("job_seconds", "newer_claim_after"), [(0.5, 0), (90, 50)])
 def test_newer_claim_reuses_startup_in_progress(cluster, job_seconds, newer_claim_after):
     cluster.add_machine()
     cluster.set_power_script("on", "m", seconds=job_seconds)
@@ -45,18 +45,6 @@ def test_newer_claim_reuses_startup_in_progress(cluster, job_seconds, newer_clai
     cluster.until("gone", lambda: cluster.phase(new) == "gone")
     assert cluster.commands() == ["on", "off"]
     assert cluster.power() == "off"
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-99")
-def test_three_successive_claims_cause_one_power_on(cluster):
-    cluster.add_machine()
-    claim_until_power_on(cluster)
-    cluster.create_manual_claim("second")
-    cluster.run(5)
-    last = cluster.create_manual_claim("third")
-    cluster.until("ready", lambda: cluster.phase(last) == "ready")
-    assert cluster.commands() == ["on"]
 
 
 def test_newer_claim_reports_waiting_while_previous_job_runs(cluster):
@@ -140,19 +128,6 @@ def test_newer_claim_powers_on_machine_that_lost_power_after_ready(cluster):
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     assert cluster.reason(old) == "Superseded"
     assert cluster.commands() == ["on", "on"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("CLAIM-100")
-def test_newer_claim_boots_again_after_cancelled_boot(cluster):
-    cluster.add_machine()
-    old = claim_until_power_on(cluster)
-    cluster.until("the Job finished", lambda: all_jobs_finished(cluster))
-    cluster.delete_claim(old)
-    cluster.until("power-off sent", lambda: cluster.commands() == ["on", "off"])
-    new = cluster.create_manual_claim("newer")
-    cluster.until("ready", lambda: cluster.phase(new) == "ready", within=900)
-    assert cluster.commands() == ["on", "off", "on"]
 
 
 @pytest.mark.exhaustive

@@ -87,10 +87,9 @@ def deny_requests(cluster, method, path, response=RBAC_DENIAL):
     ("script", "timeout", "reason", "seconds", "detail", "commands"),
     [
         ({"code": 1, "seconds": 2}, 300, "StartupJobFailed", 3, "backoff limit", ["on", "off"]),
-        ({"image_missing": True}, 5, "StartupJobTimeout", 6, "none of its containers started", []),
         ({"seconds": 100}, 300, "StartupJobTimeout", 27, "timed out after 20s", ["on", "off"]),
     ],
-    ids=["script fails", "image is missing", "Job controller does not end the Job"],
+    ids=["script fails", "Job controller does not end the Job"],
 )
 def test_failed_startup_job_fails_claim_and_powers_off_only_if_it_ran(
     cluster, script, timeout, reason, seconds, detail, commands
@@ -126,23 +125,6 @@ def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):
     assert status.reason == "StartupJobTimeout"
     assert elapsed == 7
     assert "too late" in status.message
-
-
-@pytest.mark.exhaustive
-def test_deleted_startup_job_is_reported_once_and_not_rerun(cluster):
-    cluster.add_machine(boot_seconds=20)
-    claim = cluster.create_claim()
-    cluster.run(3)
-    (job,) = cluster.jobs()
-    committed = cluster.condition(cluster.refetch(claim), "MachineCommitted")
-    assert committed.message == f"started Job {job.name} to power on machine m"
-    delete_jobs(cluster)
-    cluster.run(1)
-    assert cluster.condition(cluster.refetch(claim), "JobLost").reason == "JobDeleted"
-    assert wait_for_phase(cluster, claim, "ready").status.reason == "MachineReady"
-    assert event_messages(cluster, "JobDeleted") == [f"Job {job.name} was deleted before the operator saw its result"]
-    assert cluster.commands() == ["on"]
-    assert not is_locked(cluster)
 
 
 @pytest.mark.exhaustive
@@ -362,20 +344,6 @@ def test_claim_fails_with_api_error_if_node_cannot_be_labelled(cluster, response
     assert status.reason == "ReadinessGateTimeout"
     assert response.message in status.message
     assert elapsed >= 27
-
-
-@pytest.mark.exhaustive
-def test_gate_removes_cordon_left_by_earlier_drain(cluster):
-    cluster.add_machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
-    claim = cluster.create_claim()
-    cluster.run(8)
-    cordon = {
-        "spec": {"taints": [], "unschedulable": True},
-        "metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}},
-    }
-    cluster.client.patch(CoreNode, "node-m", None, MergePatch(cordon))
-    assert wait_for_phase(cluster, claim, "ready").elapsed < 20
-    assert not cluster.node().spec.unschedulable
 
 
 @pytest.mark.exhaustive

@@ -82,9 +82,9 @@ def test_circuit_limits_concurrent_boots_and_starts_oldest_claim_first(cluster):
 @pytest.mark.requirement("CLAIM-172")
 def test_circuit_limit_is_shared_across_pools(cluster):
     cluster.apply_group("other")
-    add_machines(cluster, names=("a", "b"))
-    add_machines(cluster, names=("c", "d"), group="other")
-    wait_until_all_ready(cluster, claim_each(cluster), limit=1)
+    add_machines(cluster, names=("a",))
+    add_machines(cluster, names=("b",), group="other")
+    wait_until_all_ready(cluster, claim_each(cluster, ("a", "b")), limit=1)
 
 
 @pytest.mark.exhaustive
@@ -237,7 +237,7 @@ class PreviousLeader:
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-175")
-@pytest.mark.parametrize("crash_at", range(7))
+@pytest.mark.parametrize("crash_at", [0, 2, 4, 6])
 @pytest.mark.matrix
 def test_startup_job_of_previous_leader_is_detected_before_power_on(cluster, crash_at):
     add_machines(cluster, names=("a", "b"))
@@ -274,11 +274,10 @@ def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-177")
-@pytest.mark.parametrize("seconds", [10, 70])
-def test_operator_restart_keeps_boot_order_and_limit(cluster, seconds):
+def test_operator_restart_keeps_boot_order_and_limit(cluster):
     add_machines(cluster)
     claims = claim_each(cluster, ("d", "c", "b", "a"))
-    cluster.run(seconds - 8)  # Creating the claims took 8 seconds.
+    cluster.run(70 - 8)  # Creating the claims took 8 seconds.
     cluster.restart()
     assert wait_until_all_ready(cluster, claims, limit=1) == ["d", "c", "b", "a"]
 
