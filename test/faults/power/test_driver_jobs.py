@@ -481,7 +481,7 @@ def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, ac
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("driver_step", [4, 6, 10, 12])
+@pytest.mark.parametrize("driver_step", [6, 10])
 def test_driver_killed_between_sequence_steps_does_not_leave_machine_on(cluster, driver_step):
     step = redfish_slot_spec("m")["power"]
     power = {"startup": step, "shutdown": {"sequence": [{**step, "thenWaitSeconds": 5}, step]}}

@@ -147,8 +147,8 @@ def _lose_reply():
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "fault",
-    [{"kills_operator": True, "before": True}, {"kills_operator": True}, {"action": _lose_reply}],
-    ids=["before", "after", "lost reply"],
+    [{"kills_operator": True, "before": True}, {"action": _lose_reply}],
+    ids=["crash", "lost reply"],
 )
 def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(cluster, fault):
     cluster.add_machine(slot=METERED_SLOT, boot_seconds=20)

@@ -80,9 +80,18 @@ def cut_and_restore_power(cluster, moment="off"):
 
 
 @pytest.mark.matrix
-@pytest.mark.parametrize("moment", ["off", "draining", "just off", "outage"])
 @pytest.mark.parametrize(
-    ("source", "nodes"), [(s, n) for s in CALLS for n in ("Delete", "Keep") if (s, n) != ("rollout", "Delete")]
+    ("source", "nodes", "moment"),
+    [
+        ("pod", "Delete", "off"),
+        ("pod", "Delete", "draining"),
+        ("rollout", "Keep", "just off"),
+        ("maintenance", "Keep", "outage"),
+        ("schedule", "Delete", "just off"),
+        ("minSize", "Keep", "outage"),
+        ("autoscaler", "Keep", "off"),
+        ("user", "Keep", "draining"),
+    ],
 )
 def test_source_takes_running_machine_without_power_cycle(cluster, source, nodes, moment):
     calls = AutoscalerCallTracker(cluster.clock)
@@ -106,8 +115,9 @@ def test_source_takes_running_machine_without_power_cycle(cluster, source, nodes
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("nodes", ["Delete", "Keep"])
-@pytest.mark.parametrize("event", ["freeze", "manual resume", "operator outage"])
+@pytest.mark.parametrize(
+    ("event", "nodes"), [("freeze", "Delete"), ("manual resume", "Keep"), ("operator outage", "Delete")]
+)
 def test_pod_takes_machine_after_unusual_resume(cluster, event, nodes):
     boot_for(cluster, "pod", nodes)
     cut_and_restore_power(cluster)

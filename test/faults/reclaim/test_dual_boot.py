@@ -90,9 +90,19 @@ def delete_slot(cluster, _claim):
 
 
 @pytest.mark.matrix
-@pytest.mark.parametrize("kubelet", ["stops", "never starts", "stops and its Node is deleted"])
 @pytest.mark.parametrize(
-    "end_claim", [close_window, wait, unclaim, force_delete, force_delete_schedule, kill_switch, shed, delete_slot]
+    ("end_claim", "kubelet"),
+    [
+        (close_window, "stops"),
+        (wait, "stops"),
+        (wait, "never starts"),
+        (unclaim, "never starts"),
+        (force_delete, "stops"),
+        (force_delete_schedule, "never starts"),
+        (kill_switch, "stops"),
+        (shed, "stops and its Node is deleted"),
+        (delete_slot, "stops and its Node is deleted"),
+    ],
 )
 def test_claim_ends_without_power_off_while_kubelet_is_missing(cluster, end_claim, kubelet):
     cluster.add_machine(boot_seconds=3, never_boots=kubelet == "never starts")

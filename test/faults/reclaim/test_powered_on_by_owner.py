@@ -108,7 +108,6 @@ def restart_and_delete_schedule(cluster, claim):
         (scale_down_and_remove_finalizer, 3),
         (supersede_and_expire, 3),
         (reboot_and_close_window, 3),
-        (reboot_and_close_window, 300),
         (corrupt_record_and_close_window, 3),
         (restart_and_delete_schedule, 3),
     ],

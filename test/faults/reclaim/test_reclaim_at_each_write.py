@@ -11,6 +11,7 @@ from virtual.cluster import VirtualCluster
 from virtual.queries import is_off_and_idle
 
 from homelab_api.v2alpha1 import NodeReclaim
+from homelab_autoscaler.settings import Settings
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(300), pytest.mark.exhaustive]
 
@@ -86,7 +87,7 @@ class ReclaimInjector:
 
 def run_with_reclaim(scenario, at=0, *, after=False):
     """Run the scenario with a reclaim at write `at` (0 for none) and return the injector."""
-    with VirtualCluster() as cluster:
+    with VirtualCluster(settings=Settings(return_grace=30)) as cluster:
         cluster.add_machine()
         cluster.start()
         cluster.until("observed", lambda: cluster.slot().status.phase == "off")
@@ -110,7 +111,7 @@ def verify_reclaim_and_return(cluster, injector):
     before = cluster.commands()
     was_on = cluster.power() != "off"
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("returned", lambda: is_off_and_idle(cluster), within=4 * 3600)
+    cluster.until("returned", lambda: is_off_and_idle(cluster), within=4 * 3600, step=10)
     sent_after_return = cluster.commands()[len(before) :]
     assert set(sent_after_return) <= {"off"}
     if was_on:

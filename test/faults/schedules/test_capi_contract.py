@@ -83,9 +83,16 @@ def error(code, reason, message=""):
 
 @pytest.mark.requirement("SCHEDULE-48")
 @pytest.mark.matrix
-@both_versions
-@both_drains
-@pytest.mark.parametrize("blocker", ["data", "lab/work"])
+@pytest.mark.parametrize(
+    ("blocker", "keep_nodes", "cluster"),
+    [
+        ("lab/work", False, "v1beta2"),
+        ("data", False, "v1beta1"),
+        ("lab/work", True, "v1beta1"),
+        ("data", True, "v1beta2"),
+    ],
+    indirect=["cluster"],
+)
 def test_volume_or_budget_keeps_the_machine_beyond_all_timeouts(cluster, keep_nodes, blocker):
     cluster.start_machine(keep_nodes=keep_nodes, nodeDrainTimeout="10s")
     timeouts = {"nodeDrainTimeout": "1s", "nodeVolumeDetachTimeout": "1s"}

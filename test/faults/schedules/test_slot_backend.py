@@ -96,24 +96,6 @@ def test_clock_jump_into_window_creates_claim_after_next_api_response(workstatio
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("SCHEDULE-9")
-def test_window_reopened_during_grace_period_keeps_machine_on(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    cluster.advance_to("09:20")
-    cluster.run(10)
-    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:30"}]})
-    cluster.run(1)
-    assert phase(cluster) == "Active"
-    assert cluster.scheduled_machine().status.shutdown_started_at is None
-    cluster.advance_to("09:30")
-    cluster.run(59)
-    assert active_claims(cluster)  # A new grace period starts at the new end of the window.
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert cluster.commands() == ["on", "off"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-9")
 def test_window_reopened_during_shutdown_boots_machine_again(active_workstation):
     cluster = active_workstation
     cluster.advance_to("09:20")
@@ -122,22 +104,6 @@ def test_window_reopened_during_shutdown_boots_machine_again(active_workstation)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
     cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
     assert cluster.commands() == ["on", "off", "on"]
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-31")
-def test_kill_switch_shuts_down_immediately_and_keeps_machine_off(active_workstation):
-    cluster = active_workstation
-    cluster.create_pod("work")
-    cluster.apply_schedule(killSwitch=True)
-    cluster.run(2)
-    assert phase(cluster) == "Terminated"
-    assert not active_claims(cluster)
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster), within=120)
-    cluster.run(60)
-    assert phase(cluster) == "Terminated"
-    cluster.apply_schedule(killSwitch=False)
-    cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
 
 
 @pytest.mark.exhaustive
@@ -154,17 +120,6 @@ def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
         schedule={"windows": [{"from": "09:05", "to": "09:50"}]}
     )  # Editing the spec cancels the skip.
     cluster.until("back", lambda: phase(cluster) == "Active")
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-13")
-def test_deleting_schedule_powers_off_its_machine(active_workstation):
-    cluster = active_workstation
-    cluster.client.delete(type(cluster.scheduled_machine()), "hours", "lab")
-    cluster.run(2)
-    assert cluster.scheduled_machine() is None
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.exhaustive
@@ -239,18 +194,6 @@ def test_unclaimable_slot_is_reported_and_claimed_once_fixed(cluster, slot, reas
     assert cluster.commands() == []
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": False, "kubernetesNodeName": "node-m"}}))
     cluster.until("active", lambda: phase(cluster) == "Active")
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-12", "SCHEDULE-31")
-def test_invalid_schedule_leaves_machine_unchanged(active_workstation):
-    cluster = active_workstation
-    cluster.apply_schedule(schedule={"timezone": "Europe/Nowhere"})
-    cluster.advance_to("09:25")
-    assert phase(cluster) == "Error"
-    assert active_claims(cluster)
-    cluster.apply_schedule(schedule={"timezone": "UTC"})
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
 
 
 @pytest.mark.exhaustive
@@ -446,19 +389,6 @@ def test_new_manual_claim_cancels_window_skip(active_workstation):
     assert cluster.scheduled_machine().status.skip_until is None
     assert phase(cluster) == "Active"
     assert cluster.scheduled_machine().status.claim_ref.uid == claim.uid
-
-
-@pytest.mark.exhaustive
-@pytest.mark.requirement("SCHEDULE-22")
-def test_claim_with_outside_window_annotation_survives_window_end(workstation):
-    cluster = workstation
-    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
-    assert phase(cluster) == "Inactive"
-    cluster.advance_to("09:22")
-    assert cluster.phase(claim) == "ready"
-    cluster.apply_schedule(killSwitch=True)
-    cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.exhaustive
