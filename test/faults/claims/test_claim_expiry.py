@@ -44,7 +44,7 @@ def assert_completes(cluster, commands, reason="Expired"):
 @pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-90")
 def test_expired_claim_drains_and_powers_off_machine(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
+    cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
     cluster.add_machine()
     claim = expiring_claim(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -98,9 +98,9 @@ def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster):
 
 @pytest.mark.exhaustive
 def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
-    cluster.apply_group(drain={"onTimeout": "Force"})
-    cluster.add_machine()
-    claim = expiring_claim(cluster, 200)
+    cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
+    cluster.add_machine(boot_seconds=3)
+    claim = expiring_claim(cluster, 40)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.create_pod("app")
     cluster.create_pdb("keep", {"app": "app"})

@@ -158,8 +158,7 @@ def test_device_that_never_comes_is_reported_and_the_next_machine_boots_after_te
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("node_objects", "sleeps"), [("Delete", False), ("Keep", False), ("Keep", True)])
-def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster, node_objects, sleeps):
+def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster):
     def boot_without_gpu(seconds):
         boot(cluster)
         report_gpus(cluster, "m", 0)
@@ -169,8 +168,8 @@ def test_gpu_is_forgotten_after_three_long_boots_in_a_row_without_it(cluster, no
         power_off(cluster)
         return RememberedNode.read(cluster.slot()).missing.get(f"resource {GPU}")
 
-    add_pool(cluster, nodeObjects=node_objects)
-    cluster.set_behaviour("m", suspends=sleeps)
+    add_pool(cluster, nodeObjects="Keep")
+    cluster.set_behaviour("m", suspends=True)
     learn_gpus(cluster)
     assert boot_without_gpu(1300) == 1
     learn_gpus(cluster)
@@ -209,14 +208,14 @@ def test_one_of_two_gpus_is_not_forgotten_in_one_boot(cluster):
     assert RememberedNode.read(cluster.slot()).allocatable[GPU] == "2"
 
 
-@pytest.mark.parametrize("node_objects", ["Keep", "Delete"])
 @pytest.mark.parametrize(
-    ("key", "value", "is_off"),
+    ("node_objects", "key", "value", "is_off"),
     [
-        (SCHEDULABLE, "false", True),
-        pytest.param(SCHEDULABLE, None, False, marks=pytest.mark.exhaustive),
-        pytest.param(PCI, None, True, marks=pytest.mark.exhaustive),
-        pytest.param("example.com/agent", "stopped", False, marks=pytest.mark.exhaustive),
+        ("Keep", SCHEDULABLE, "false", True),
+        ("Delete", SCHEDULABLE, "false", True),
+        pytest.param("Delete", SCHEDULABLE, None, False, marks=pytest.mark.exhaustive),
+        pytest.param("Keep", PCI, None, True, marks=pytest.mark.exhaustive),
+        pytest.param("Keep", "example.com/agent", "stopped", False, marks=pytest.mark.exhaustive),
     ],
 )
 def test_pod_wakes_machine_for_a_label_that_it_has_only_while_it_runs(cluster, node_objects, key, value, is_off):

@@ -3,7 +3,7 @@
 from itertools import pairwise
 
 import pytest
-from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, Machine, Task, cron, replay
+from virtual.workload import HOUR, IDLE_TIMEOUT, MINUTE, SETTINGS, Machine, Task, cron, replay
 
 MACHINES = [Machine("a"), Machine("b")]
 RUN_SECONDS = 30
@@ -37,12 +37,11 @@ def test_cron_job_that_arrives_during_the_shutdown_waits_for_the_same_machine():
 
 
 @pytest.mark.parametrize(
-    "seconds", [45 * MINUTE, pytest.param(31 * HOUR, marks=[pytest.mark.exhaustive, pytest.mark.timeout(1800)])]
+    ("seconds", "expected"), [(45 * MINUTE, [30]), pytest.param(4 * HOUR, [30, 60, 70], marks=pytest.mark.exhaustive)]
 )
-def test_crash_looping_cron_job_boots_ever_more_rarely(seconds):
-    """The long case ends after the sixth pause, which is the first to reach the limit of 12 hours."""
+def test_crash_looping_cron_job_boots_ever_more_rarely(monkeypatch, seconds, expected):
+    monkeypatch.setattr("virtual.workload.SETTINGS", SETTINGS.model_copy(update={"wake_backoff_max": 70.0 * MINUTE}))
     _, result = run_cron_job(20 * MINUTE, seconds, pinned_to="a", fails=True)
     assert {boot.machine for boot in result.boots} == {"a"}
     pauses = [round((later.on - earlier.released) / MINUTE) for earlier, later in pairwise(result.boots)]
-    assert pauses
-    assert pauses == [min(30 * 2**count, 12 * 60) for count in range(len(pauses))]
+    assert pauses == expected

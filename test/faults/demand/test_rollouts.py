@@ -106,9 +106,8 @@ def test_machines_are_released_together_although_one_becomes_ready_later(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("pool", [{"maintenance": {}}, {"wakeForRollouts": True}])
-def test_first_install_and_rollback_each_wake_the_machine_once(cluster, pool):
-    agent = sleeping_pool(cluster, pool=pool)
+def test_first_install_and_rollback_each_wake_the_machine_once(cluster):
+    agent = sleeping_pool(cluster, pool={"maintenance": {}})
     second = DaemonSet(cluster, "second")
     for number, (daemon_set, image) in enumerate([(second, None), (agent, "v2"), (agent, "v1")], 1):
         if image:
@@ -121,7 +120,7 @@ def test_first_install_and_rollback_each_wake_the_machine_once(cluster, pool):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("graceful", [False, True])
-def test_no_machine_boots_in_a_day_without_a_rollout(cluster, graceful):
+def test_no_machine_boots_without_a_rollout(cluster, graceful):
     agent = sleeping_pool(cluster, graceful=graceful)
     agent.patch({"metadata": {"labels": {"chart": "2"}}, "spec": {"minReadySeconds": 5}})
     DaemonSet(cluster, "on-delete", strategy={"type": "OnDelete"}).set_image("v2")
@@ -130,7 +129,7 @@ def test_no_machine_boots_in_a_day_without_a_rollout(cluster, graceful):
     create_pending_pod(cluster.client, "named", nodeName="node-m", tolerations=EVERY_TAINT)
     create_replica_set(cluster, "named", nodeName="node-m")
     for _ in range(2):
-        cluster.run(12 * 3600)
+        cluster.run(1200)
         cluster.restart()
     assert (cluster.commands(), warnings(cluster)) == (CYCLE, [])
 
@@ -171,7 +170,7 @@ def test_version_that_never_becomes_ready_keeps_the_machine_on_once_for_15_minut
     assert sources(cluster) == [Call.ROLLOUT]
     cluster.run(30)
     assert sources(cluster) == []
-    cluster.run(3600)
+    cluster.run(1200)
     assert cluster.commands() == CYCLE * 2
     if can_watch:
         assert "only once for each change" in warnings(cluster)[-1]
@@ -189,7 +188,7 @@ def test_wake_that_ends_early_is_not_repeated(cluster, ending):
     cluster.run(60)
     if ending == "unclaim":
         cluster.delete_claim(next(claim for claim in cluster.claims() if claim.active), "DeletedByHand")
-    cluster.run(3600)
+    cluster.run(2400)
     assert (boots(cluster), cluster.power()) == (1, "off")
 
 

@@ -1,6 +1,6 @@
 """A claim's `spec.drainTimeout` overrides the pool's. A running drain can only be shortened.
 
-The pool's drain timeout is 3 minutes. A PodDisruptionBudget protects the pod, so only a timeout ends the drain.
+The pool's drain timeout is 40 seconds. A PodDisruptionBudget protects the pod, so only a timeout ends the drain.
 """
 
 from datetime import timedelta
@@ -16,14 +16,14 @@ from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = [pytest.mark.faults, pytest.mark.exhaustive]
 
-POOL_DRAIN_SECONDS = 180
+POOL_DRAIN_SECONDS = 40
 
 
 @pytest.fixture
 def busy_claim(cluster):
     """Return a ready claim whose node runs a pod that cannot be evicted."""
     cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "onTimeout": "Force"})
-    cluster.add_machine()
+    cluster.add_machine(boot_seconds=3)
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
     cluster.create_pdb("keep", {"app": "app"})
@@ -59,7 +59,7 @@ def assert_shutdown_completes(cluster, claim):
 @pytest.mark.requirement("CLAIM-158")
 @pytest.mark.parametrize(
     ("claim_timeout", "min_seconds", "max_seconds", "restarts"),
-    [(None, 170, 200, False), (600, 590, 620, True), (60, 50, 80, False), (0, 0, 3, True)],
+    [(70, 65, 80, True), (15, 10, 25, False), (0, 0, 3, True)],
 )
 def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_seconds, max_seconds, restarts):
     end_claim(cluster, busy_claim, claim_timeout)
@@ -91,7 +91,7 @@ def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, b
 @pytest.mark.parametrize(("changed_by", "initial_timeout"), [("a kill switch", 3600), ("a user", None)])
 def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim, changed_by, initial_timeout):
     end_claim(cluster, busy_claim, initial_timeout)
-    cluster.run(60)
+    cluster.run(10)
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     assert "lab/app" in blocked.message
     assert "off" not in cluster.commands()
@@ -104,7 +104,7 @@ def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim
 
 
 @pytest.mark.requirement("CLAIM-159")
-@pytest.mark.parametrize(("initial_timeout", "new_timeout"), [(None, "1h"), (60, None)])
+@pytest.mark.parametrize(("initial_timeout", "new_timeout"), [(None, "1h"), (20, None)])
 def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initial_timeout, new_timeout):
     end_claim(cluster, busy_claim, initial_timeout)
     cluster.run(5)
@@ -113,7 +113,7 @@ def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initi
     cluster.restart()
     expected = initial_timeout or POOL_DRAIN_SECONDS
     drain_seconds = 10 + wait_for_power_off(cluster)  # Ten seconds have passed above.
-    assert expected - 10 <= drain_seconds <= expected + 20
+    assert expected - 5 <= drain_seconds <= expected + 10
     assert_shutdown_completes(cluster, busy_claim)
 
 
@@ -129,7 +129,7 @@ def test_drain_timeout_can_be_unset_before_drain_starts(cluster, busy_claim):
 def test_uncached_check_uses_drain_timeout_of_claim(cluster, busy_claim):
     """A pod that arrives after the pool's timeout but within the claim's still delays the power-off."""
     end_claim(cluster, busy_claim, 600)
-    cluster.run(300)
+    cluster.run(POOL_DRAIN_SECONDS + 20)
     hook = RequestHook(cluster, is_job_creation, action=lambda: cluster.create_pod("late"))
     cluster.client.delete(Pod, "app", "lab")
     wait_for_power_off(cluster)

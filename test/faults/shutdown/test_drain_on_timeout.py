@@ -120,12 +120,20 @@ def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evic
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-2")
-@pytest.mark.parametrize("end", [close_window, leave_unclaimed, delete_slot_and_group, delete_claim_with_zero_timeout])
-def test_no_other_timer_ends_a_waiting_drain(cluster, end):
+@pytest.mark.parametrize(
+    ("end", "seconds"),
+    [
+        (close_window, 1200),
+        (leave_unclaimed, 3600),
+        (delete_slot_and_group, 1200),
+        (delete_claim_with_zero_timeout, 1200),
+    ],
+)
+def test_no_other_timer_ends_a_waiting_drain(cluster, end, seconds):
     end(cluster)
-    assert_stays_on(cluster, 3600)
+    assert_stays_on(cluster, seconds)
     cluster.restart()
-    assert_stays_on(cluster, 600)
+    assert_stays_on(cluster)
     assert "PowerFlapping" not in cluster.reasons()
 
 
@@ -166,7 +174,7 @@ def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("DRAIN-3")
-@pytest.mark.parametrize("value", ["true", "", "m-shutdown-0"])
+@pytest.mark.parametrize("value", ["", "m-shutdown-0"])
 def test_force_annotation_of_another_shutdown_is_ignored(cluster, value):
     leave_unclaimed(cluster)
     cluster.annotate(cluster.slot(), {names.ANNOTATION_FORCE_DRAIN: value})

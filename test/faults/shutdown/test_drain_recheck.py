@@ -223,15 +223,15 @@ def test_restored_cordon_suggests_a_claim_only_if_that_stops_the_drain(cluster, 
 @pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-151")
 def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
-    claim = start_shutdown(cluster, drain={"timeout": "3m", "onTimeout": "Force"})
+    claim = start_shutdown(cluster, drain={"timeout": "1m", "onTimeout": "Force"})
     cluster.create_pod("app")
     block_evictions(cluster)
     started = cluster.seconds
     while "off" not in cluster.commands():
-        assert cluster.seconds - started < 210, cluster.describe()
+        assert cluster.seconds - started < 90, cluster.describe()
         uncordon(cluster, remove_markers=True)
         cluster.run(7)
-    assert cluster.seconds - started >= 170
+    assert cluster.seconds - started >= 50
     assert_shutdown_completes(cluster, claim)
 
 
@@ -265,7 +265,7 @@ def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, 
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
-    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
+    cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
     cluster.plane.server.faults.add(
         Fault(kind="error", code=code, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen")
     )
@@ -275,10 +275,10 @@ def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, 
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     assert blocked.reason == "CordonDenied"
     assert "nodes are frozen" in blocked.message
-    cluster.run(160)
+    cluster.run(40)
     assert not was_evicted(cluster, "app"), "a pod evicted from an uncordoned node could return to it"
     cluster.until("off", lambda: "off" in cluster.commands(), within=60)
-    assert 170 <= cluster.seconds - started <= 200
+    assert 50 <= cluster.seconds - started <= 80
     assert was_evicted(cluster, "app")
     (event,) = [entry for entry in cluster.reported if entry.reason == "DrainForced"]
     assert "nodes are frozen" in event.message

@@ -193,7 +193,7 @@ def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
 @pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96", "FIELD-93")
 @pytest.mark.parametrize("deleted", ["claim", "slot"])
 def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
-    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
+    cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
@@ -203,16 +203,16 @@ def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
         cluster.delete_claim(claim)
     else:
         cluster.client.delete(Node, "m", "lab")
-    cluster.run(60)
+    cluster.run(20)
     assert cluster.slot().status.phase == "draining"
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     assert "lab/app" in blocked.message
     assert "PodDisruptionBudget" in blocked.message
     since = cluster.plane.server.store.revision
-    cluster.run(60)
+    cluster.run(20)
     assert not [write for write in cluster.writes(since) if write.subresource == "status" and write.name == "m"]
     cluster.until("the command is sent", lambda: "off" in cluster.commands())
-    assert 179 <= cluster.seconds - began <= 200
+    assert 59 <= cluster.seconds - began <= 80
     assert cluster.reasons().count("DrainForced") == 1
     assert not cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")

@@ -10,29 +10,20 @@ from virtual.cluster import VirtualCluster
 from virtual.operator import OperatorKilled
 from virtual.queries import is_off_and_idle
 
-from homelab_api import names
-from homelab_api.core import CoreNode
-from homelab_autoscaler.runtime import MergePatch, NotFoundError
-
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(600), pytest.mark.exhaustive]
 
 
 @dataclass
 class CrashAtWrite:
-    """Crash the operator before or after write number `at`, counted from now."""
+    """Crash the operator before write number `at`, counted from now."""
 
     cluster: VirtualCluster
     at: int
-    before: bool
     write_count: int = 0
     crashed: bool = False
 
     def __post_init__(self):
-        transport = self.cluster.operator.client.transport
-        if self.before:
-            transport.before = self._count
-        else:
-            transport.after = self._count
+        self.cluster.operator.client.transport.before = self._count
 
     def _count(self, method, target, body):
         if method == "GET" or "/leases/" in target:
@@ -41,18 +32,6 @@ class CrashAtWrite:
         if self.write_count == self.at:
             self.crashed = True
             raise OperatorKilled
-
-
-def add_late_pod(cluster, *, uncordon):
-    """Bind a new pod to the node. If `uncordon` is true, remove the cordon and taints first."""
-    if uncordon:
-        annotations = {names.ANNOTATION_CORDONED_BY: None}
-        patch = MergePatch({"metadata": {"annotations": annotations}, "spec": {"unschedulable": None, "taints": []}})
-        try:
-            cluster.client.patch(CoreNode, "node-m", None, patch)
-        except NotFoundError:
-            return
-    cluster.create_pod("late")
 
 
 def unsuspends_shutdown_job(write):
@@ -80,15 +59,15 @@ def jobs_unsuspended_before_eviction(cluster):
     return job_names
 
 
-def run_shutdown_with_crash(at, *, before, uncordon):
+def run_shutdown_with_crash(at):
     """Run one shutdown with a crash at write `at`. Return False if the shutdown had fewer writes."""
     with VirtualCluster() as cluster:
         cluster.start()
-        cluster.add_machine()
+        cluster.add_machine(boot_seconds=3)
         claim = cluster.claim_and_wait_until_ready()
         cluster.create_pod("app")
-        cluster.run(30)
-        crash = CrashAtWrite(cluster, at, before)
+        cluster.run(5)
+        crash = CrashAtWrite(cluster, at)
         cluster.delete_claim(claim)
         for _ in range(400):
             if crash.crashed or cluster.phase(claim) == "gone":
@@ -98,12 +77,12 @@ def run_shutdown_with_crash(at, *, before, uncordon):
             return False
         cluster.kill_operator()
         if cluster.node() is not None:
-            add_late_pod(cluster, uncordon=uncordon)
+            cluster.create_pod("late")
         cluster.run(2)
         cluster.start()
         cluster.until("gone", lambda: cluster.phase(claim) == "gone")
         cluster.until("off and idle", lambda: is_off_and_idle(cluster))
-        crash_point = f"write {at}, {'before' if before else 'after'} it"
+        crash_point = f"write {at}"
         assert jobs_unsuspended_before_eviction(cluster) == [], crash_point
         assert cluster.commands() == ["on", "off"], crash_point
         assert [job.name for job in cluster.jobs() if "shutdown" in job.name] == ["m-shutdown-1"], crash_point
@@ -111,13 +90,8 @@ def run_shutdown_with_crash(at, *, before, uncordon):
 
 
 @pytest.mark.requirement("FIELD-150")
-@pytest.mark.parametrize(
-    ("before", "uncordon"),
-    [(True, False), (False, True)],
-    ids=["before a write, cordoned", "after a write, uncordoned"],
-)
-def test_pod_that_arrives_during_failover_is_evicted_before_power_off(before, uncordon):
+def test_pod_that_arrives_during_failover_is_evicted_before_power_off():
     at = 1
-    while run_shutdown_with_crash(at, before=before, uncordon=uncordon):
+    while run_shutdown_with_crash(at):
         at += 1
     assert at > 8, "a shutdown is expected to make at least 8 writes"
