@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import shutil
@@ -9,10 +10,12 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 
 import pytest
 
+from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.cli.yaml_files import as_yaml
 from homelab_simulation.demo import pool
 from homelab_simulation.demo.processes import ChildProcesses
@@ -30,7 +33,7 @@ def eventually(check, within=TIMEOUT):
         if found:
             return found
         assert time.monotonic() < end, f"not within {within:.0f} s: {getattr(check, '__name__', check)}"
-        pause.wait(0.1)
+        pause.wait(0.5)  # Most checks start kubectl.
 
 
 class LocalCluster:
@@ -86,7 +89,17 @@ class LocalCluster:
         return self.run(kubectl(), *arguments, check=check, stdin=stdin)
 
     def cli(self, *arguments, check=True):
-        return self.run(sys.executable, "-m", "homelab_autoscaler.cli", *arguments, check=check)
+        """Run a command in this process, which saves its imports, unless it installs signal handlers."""
+        if arguments[0] == "manager" or arguments[:2] == ("power", "test"):
+            return self.run(sys.executable, "-m", "homelab_autoscaler.cli", *arguments, check=check)
+        stdout, stderr = io.StringIO(), io.StringIO()
+        with pytest.MonkeyPatch.context() as patch, redirect_stdout(stdout), redirect_stderr(stderr):
+            patch.setenv("KUBECONFIG", self.place["kubeconfig"])
+            patch.setenv("HOME", str(self.directory))
+            code = main(list(arguments))
+        done = subprocess.CompletedProcess(arguments, code, stdout.getvalue(), stderr.getvalue())
+        assert not check or code == 0, done
+        return done
 
     def assert_healthy(self):
         """Run `doctor`. Its only finding may be the validating webhook, which these tests do not install."""

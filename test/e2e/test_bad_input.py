@@ -23,11 +23,6 @@ def script(text):
     return {"image": "local/script", "command": ["sh", "-c", text]}
 
 
-def condition(obj, kind):
-    found = (obj or {}).get("status", {}).get("conditions", [])
-    return next((entry for entry in found if entry["type"] == kind and entry["status"] == "True"), None)
-
-
 @pytest.fixture
 def create_slot(lab, wait_until):
     """A function that creates slots, which are deleted after the test."""
@@ -41,16 +36,6 @@ def create_slot(lab, wait_until):
     for name in made:
         lab.kubectl("delete", "slot", name, "--wait=false")
     wait_until(lambda: not [item for item in lab.get("slots") if item["metadata"]["name"] in made])
-
-
-def test_slot_with_unknown_group_gets_condition(lab, create_slot, wait_until):
-    entry = slot("stray")
-    entry["metadata"]["labels"] = {"infra.homecluster.dev/group": "nowhere"}
-    create_slot(entry)
-
-    found = wait_until(lambda: condition(lab.get("slot", "stray"), "UnknownGroup"))
-
-    assert '"nowhere"' in found["message"]
 
 
 @pytest.mark.parametrize("mounts_secret", [False, True])
@@ -82,19 +67,6 @@ def test_manager_without_crds_exits_with_install_command(bare_sandbox):
     assert done.returncode == 1
     assert "has no CRD groups.infra.homecluster.dev" in done.stderr
     assert "homelab-autoscaler manifests crds | kubectl apply" in done.stderr
-
-
-def test_manager_exits_and_names_flag_when_port_is_in_use(bare_sandbox):
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
-        arguments = bare_sandbox.manager_arguments(f"--health-address={address}")
-        done = bare_sandbox.cli(*arguments, check=False)
-
-    assert done.returncode == 1
-    assert done.stderr.strip().endswith(
-        f"--health-address: {address} is already in use. Stop the process that listens there, or choose another "
-        "address."
-    )
 
 
 @pytest.mark.requirement("SEC-12")

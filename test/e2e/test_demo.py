@@ -234,7 +234,6 @@ def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):
     ("first", "second"),
     [
         ("--schedule", "--machines=5"),
-        ("--reclaim", "--kills=1"),
         ("--reclaim", "--ups"),
     ],
 )

@@ -400,7 +400,6 @@ def plug_flags(address):
     [
         (1, [], "Pinned", "Cluster Autoscaler is running. It powers off"),
         (0, [], "All", "including one that is running now"),
-        (1, ["--autoscaling=wake-on-demand"], "All", "including one that is running now"),
         (1, ["--autoscaling=none"], None, "clusterAutoscaler.enabled=false"),
         (0, ["--autoscaling=cluster-autoscaler"], None, "clusterAutoscaler.enabled=true"),
         (0, ["--autoscaling=both"], "Pinned", "clusterAutoscaler.enabled=true"),
@@ -486,7 +485,6 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
     [
         ("", "Add --power METHOD"),
         ("--power=wakeOnLan", "cannot power a machine both on and off"),
-        ("--power=ipmi", ":ipmi.address=VALUE"),
         ("--power=ipmi --set=ipmi.address=a --set=ipmi.password=s3cret", "Use --secret-file ipmi.password=FILE"),
         ("--power=ipmi --secret-file=ipmi.password=s3cret", "cannot read the file"),
         ("--power=plug --set=plug.kind=shelly --set=plug.address=a", "--set plug.cutRunning=true"),

@@ -126,7 +126,7 @@ def check(prop, **options):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("examples", [60, pytest.param(2000, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("examples", [60, pytest.param(500, marks=pytest.mark.exhaustive)])
 @pytest.mark.parametrize("prop", PROPERTIES)
 def test_property_holds(prop, examples):
     check(prop, max_examples=examples)

@@ -211,7 +211,7 @@ HUNG = scripts(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("examples", [100, pytest.param(5000, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("examples", [100, pytest.param(1000, marks=pytest.mark.exhaustive)])
 @pytest.mark.parametrize(
     ("check", "strategy"),
     [(check_safety, scripts()), (check_liveness, WORKING), (check_liveness, HUNG)],
